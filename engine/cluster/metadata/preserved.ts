@@ -51,23 +51,19 @@ export function preservedChange(record: PreservedRecord): PreservedChange {
 }
 
 /** The records of one kind that are kept, in no particular order. */
-export function preservedRecords<Kind extends keyof typeof KEY_STARTS>(
+export function* preservedRecords<Kind extends keyof typeof KEY_STARTS>(
   image: MetadataImage,
   kind: Kind,
-): ValueOfRecord<Kind>[] {
-  const found: ValueOfRecord<Kind>[] = [];
+): Generator<ValueOfRecord<Kind>, void, undefined> {
   for (const [key, frame] of image.parts.preserved.entries()) {
-    if (!key.startsWith(KEY_STARTS[kind])) continue;
-    const record = decodeMetadataRecord(frame);
-    assert(record.kind === kind, "a record kept under another kind's key", key);
-    found.push(record.value as ValueOfRecord<Kind>);
+    if (key.startsWith(KEY_STARTS[kind])) yield decoded(frame, kind);
   }
-  return found;
 }
 
 const KEY_STARTS = {
   clientQuota: "1 quota ",
   userScramCredential: "4 scram ",
+  delegationToken: "5 token ",
 } as const;
 
 const MIGRATION_KEY = "2 migration";
@@ -88,9 +84,9 @@ function quotaKey({ entity, key }: QuotaName): string {
   return KEY_STARTS.clientQuota + JSON.stringify([parts.sort(), key]);
 }
 
-export function storedQuota(image: MetadataImage, name: QuotaName): number | null {
+export function storedQuotaRecord(image: MetadataImage, name: QuotaName): ValueOfRecord<"clientQuota"> | null {
   const frame = image.parts.preserved.get(quotaKey(name));
-  return frame === undefined ? null : quotaOfFrame(frame).value;
+  return frame === undefined ? null : quotaOfFrame(frame);
 }
 
 export function isQuotaKey(key: string): boolean {
@@ -142,7 +138,7 @@ export function preservedScramCredential(
 
 export type StoredToken = ValueOfRecord<"delegationToken">;
 
-const TOKEN_KEY_START = "5 token ";
+const TOKEN_KEY_START = KEY_STARTS.delegationToken;
 
 export function storedToken(image: MetadataImage, tokenId: string): StoredToken | null {
   const frame = image.parts.preserved.get(TOKEN_KEY_START + tokenId);
@@ -151,9 +147,7 @@ export function storedToken(image: MetadataImage, tokenId: string): StoredToken 
 
 /** In no particular order. */
 export function storedTokens(image: MetadataImage): StoredToken[] {
-  return [...image.parts.preserved.entries()]
-    .filter(([key]) => key.startsWith(TOKEN_KEY_START))
-    .map(([, frame]) => decoded(frame, "delegationToken"));
+  return [...preservedRecords(image, "delegationToken")];
 }
 
 function scramKey({ name, mechanism }: { name: string; mechanism: number }): string {

@@ -1,4 +1,3 @@
-import { separateDuplicates } from "../../cluster/metadata/plans/plan.ts";
 import { resourceKey } from "../../cluster/metadata/plans/plan_configs.ts";
 import type {
   AlteredResource, FullAlteration, IncrementalAlteration,
@@ -19,9 +18,17 @@ export async function alterInParts<Resource extends FullAlteration | Incremental
   resources: readonly Resource[],
   alter: (part: readonly Resource[]) => Promise<readonly AlteredResource[]>,
 ): Promise<AlteredResource[]> {
-  const { unique } = separateDuplicates(resources.map(resourceKey));
-  const repeated = resources.filter((resource) => !unique.has(resourceKey(resource)));
-  const parts = partsOf(resources.filter((resource) => unique.has(resourceKey(resource))));
+  const { clock } = call.services;
+  const counts = new Map<string, number>();
+  const keys = await mapInTurns(clock, resources, (resource) => {
+    const key = resourceKey(resource);
+    counts.set(key, (counts.get(key) ?? 0) + 1);
+    return key;
+  });
+  const [unique, repeated]: Resource[][] = [[], []];
+  await mapInTurns(clock, resources.entries(), ([at, resource]) =>
+    (counts.get(keys[at]!) === 1 ? unique : repeated).push(resource));
+  const parts = partsOf(unique);
   // A broker of a cluster alters nothing itself: only the levels of its loggers, which are not among these.
   const wanted = [...parts, repeated].filter((part) => part.length > 0);
   const altered = await mapInTurns(call.services.clock, wanted, alter);

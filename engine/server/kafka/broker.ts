@@ -145,8 +145,11 @@ export class Broker implements Services {
     });
     this.writes = new ProduceQueues(this.memory.budget.requestBytes, store.directories.length);
     this.#followQuotas(store.image);
+    void this.access?.authorizer.catchUp(clock);
     const watches = [
       store.onImage((image) => this.#followQuotas(image)),
+      // Produce and Fetch cannot wait for the authorizer, so it must not begin only when they ask.
+      store.onImage(() => void this.access?.authorizer.catchUp(clock)),
       store.problems.add(() => this.#server.problems()),
       sweepTokens(store, clock),
     ];

@@ -23,7 +23,7 @@ import type { Fields, InputOf, InputOfFields, Message, ValueOfFields } from "../
 import { WireError } from "../../core/wire/wire_error.ts";
 import type { Writer } from "../../core/wire/writer.ts";
 import type { Exchange, Expiry } from "../net/exchange.ts";
-import type { Rights } from "../security/authorizer.ts";
+import type { Authorizer, Rights } from "../security/authorizer.ts";
 import type { DeletedTopics } from "./deleted_topics.ts";
 import type { FetchSessionCache } from "./fetch_session.ts";
 import { refusalIn } from "./refusal_lines.ts";
@@ -33,6 +33,9 @@ import type { ReplicationThrottle } from "./replication_throttle.ts";
 import type { ProduceQueues } from "./produce_queues.ts";
 import type { LaneKey } from "../net/request_memory.ts";
 import type { ServerMemory } from "../net/server.ts";
+import { decodeInSteps, encodeInSteps, hasMoreElements } from "../../core/wire/step_codec.ts";
+import { DECODED_AT_ONCE_BYTES_MAX, ENCODED_AT_ONCE_ELEMENTS_MAX } from "../net/broker_limits.ts";
+import { finishInTurns } from "./turns.ts";
 
 /** What the handlers on every listener work with, a broker's or a controller's. */
 export interface NodeServices {
@@ -118,6 +121,7 @@ export interface MutationQuota {
 
 /** Stands before the handlers where not everybody may do everything (access/table.ts). */
 export interface Access {
+  readonly authorizer: Authorizer;
   rightsOf(call: Pick<NodeCall, "caller">): Rights;
   /** Gives the handler what is allowed of the request, and answers the rest. */
   serve<Request, Answer, Asked extends NodeCall>(
@@ -151,6 +155,8 @@ export interface Caller {
    * coordinator, or names many partitions: the requests behind it must not overtake it. Never rejects.
    */
   produceHold: Promise<void> | null;
+  /** Set while a large fetch is on its way to its session: later fetches must not overtake it. Never rejects. */
+  fetchHold?: Promise<void> | undefined;
   /** See Connection. Absent: the request came in an envelope. */
   appended?(call: NodeCall): void;
   giveBackBytes?(): void;
@@ -199,6 +205,8 @@ export class Call<S extends NodeServices = Services> implements Exchange {
   readonly weight: number;
   /** Exactly; 0 when it is not timed. */
   readonly beganAt: number;
+  /** See ServedApi. */
+  isPipelined = false;
   /** A fetch, and not that of a replica. */
   isOfConsumer = false;
   /** False: somebody still needs the request's bytes when it is answered. */
@@ -352,23 +360,46 @@ function declaredApi<Q extends Fields, R extends Fields, S extends NodeServices>
   handle: Handler<Q, R, S>,
 ): ServedApi<S> {
   assert(api !== undefined && api.key === request.apiKey, "an API that is not declared", request.name);
-  const reply = (answer: AnswerOf<Message<R>>) =>
-    new MessageReply(response, { ...answer, throttleTimeMs: 0 } as unknown as InputOfFields<R>);
+  const respond = (asked: ValueOfFields<Q>, call: Call<S>): void => {
+    const { access } = call.services;
+    const answer = access === null ? handle(asked, call) : access.serve(asked, call, handle);
+    const send = (value: AnswerOf<Message<R>>) => {
+      tellRefusal(call, value, asked);
+      const whole = { ...value, throttleTimeMs: 0 } as unknown as InputOfFields<R>;
+      if (!hasMoreElements(whole, ENCODED_AT_ONCE_ELEMENTS_MAX)) call.answer(new MessageReply(response, whole));
+      else answerInTurns(call, response, whole).catch((error: unknown) => failCall(call, error));
+    };
+    if (answer instanceof Promise) answer.then(send, (error: unknown) => failCall(call, error));
+    else send(answer);
+  };
   return {
     api,
     isPipelined: false,
     serve(call, frame, bodyAt) {
-      const asked = decodeBody(request, call, frame, bodyAt);
-      const { access } = call.services;
-      const answer = access === null ? handle(asked, call) : access.serve(asked, call, handle);
-      const send = (value: AnswerOf<Message<R>>) => {
-        tellRefusal(call, value, asked);
-        call.answer(reply(value));
-      };
-      if (answer instanceof Promise) answer.then(send, (error: unknown) => failCall(call, error));
-      else send(answer);
+      // Later requests would overtake a pipelined one, and its bytes are only lent.
+      const isAtOnce = frame.length <= DECODED_AT_ONCE_BYTES_MAX || call.isPipelined;
+      if (isAtOnce) return respond(decodeBody(request, call, frame, bodyAt), call);
+      const { bytes, end, start } = joinFrame(frame);
+      const steps = decodeInSteps(request, call.version, bytes, start + bodyAt - frame.start, end);
+      finishInTurns(call.services.clock, steps)
+        .then((asked) => respond(asked, call))
+        .catch((error: unknown) => failCall(call, error));
     },
   };
+}
+
+/** For a large response: encodes it first, and yields meanwhile. */
+export async function answerInTurns<F extends Fields>(
+  call: NodeCall,
+  message: Message<F>,
+  value: InputOfFields<F>,
+): Promise<void> {
+  const { clock, quotas } = call.services;
+  // The throttle time is part of the bytes, so it cannot wait until they are sent.
+  if (quotas !== null) call.throttle(quotas.charge(call));
+  const steps = encodeInSteps(message, call.version, { ...value, throttleTimeMs: call.throttleMs });
+  const segments = await finishInTurns(clock, steps);
+  call.answer({ writeBody: (writer) => segments.forEach((segment) => writer.insert(segment)) });
 }
 
 /** Takes the arguments of `ServedApi.serve`. Throws WireError. */

@@ -68,11 +68,6 @@ function offlineReplicas({ brokers }: MetadataImage, { replicas }: PartitionImag
 
 const NOBODY: readonly number[] = [];
 
-/** By name, as Kafka's own answers are. */
-export function sortedTopics(services: Services): TopicImage[] {
-  return [...services.store.image.topics()].sort((one, other) => (one.name < other.name ? -1 : 1));
-}
-
 /**
  * Why a partition cannot be found here: nobody has it, another node leads it, or its files cannot be read.
  */

@@ -42,7 +42,8 @@ export function envelopeApi(role: ControllerRole, router: Router<NodeServices>):
     if (inner === null) return { errorCode: ErrorCode.UNKNOWN_SERVER_ERROR };
     const writer = new Writer();
     inner.writeAnswer(writer);
-    return { errorCode: ErrorCode.NONE, responseData: writer.take().subarray(FRAME_PREFIX_BYTES) };
+    const framed = Buffer.concat(writer.takeSegments() as Uint8Array[]);
+    return { errorCode: ErrorCode.NONE, responseData: framed.subarray(FRAME_PREFIX_BYTES) };
   });
 }
 

@@ -148,6 +148,10 @@ export class FetchSession {
     return this.#order;
   }
 
+  get awakeCount(): number {
+    return this.#awake.size;
+  }
+
   /** Those that may have news. */
   get awake(): Iterable<FetchPartition> {
     return this.#awake;
@@ -300,12 +304,13 @@ export class FetchSessionCache {
     usesTopicIds: boolean,
     isOfFollower = false,
     isReadable = ALWAYS,
+    draft?: FetchSession,
   ): FetchContext {
     const { sessionId, sessionEpoch } = request;
     if (sessionEpoch === FINAL_EPOCH || sessionEpoch === INITIAL_EPOCH) {
       if (sessionId !== NO_SESSION) this.#remove(sessionId);
       const isWanted = sessionEpoch === INITIAL_EPOCH;
-      const session = isWanted ? this.#create(request, usesTopicIds, isOfFollower, isReadable) : null;
+      const session = isWanted ? this.#create(request, usesTopicIds, isOfFollower, isReadable, draft) : null;
       if (session === null) return contextOf(NO_SESSION, false, partitionsOf(request), null);
       return contextOf(session.id, false, session.partitions, session);
     }
@@ -329,6 +334,29 @@ export class FetchSessionCache {
     return contextOf(session.id, true, session.awake, session);
   }
 
+  /** The long part of opening a session, in steps. Until `open` takes it, the draft counts for nothing here. */
+  *draft(
+    request: FetchSessionRequest,
+    usesTopicIds: boolean,
+    isOfFollower: boolean,
+    isReadable: IsReadable,
+  ): Generator<void, FetchSession | undefined, undefined> {
+    if (request.sessionEpoch !== INITIAL_EPOCH) return undefined;
+    const session = new FetchSession(this.#freeId(), usesTopicIds, this.#clock.monotonicMs(), isOfFollower);
+    for (const topic of request.topics) {
+      session.put(topic, isReadable);
+      yield;
+    }
+    return session;
+  }
+
+  #freeId(): number {
+    let id: number;
+    do id = 1 + this.#random.below(EPOCH_MAX - 1);
+    while (this.#sessions.has(id));
+    return id;
+  }
+
   #update(session: FetchSession, request: FetchSessionRequest, isReadable: IsReadable): void {
     const sizeBefore = session.size;
     for (const topic of request.forgottenTopicsData) session.forget(topic);
@@ -345,6 +373,7 @@ export class FetchSessionCache {
     usesTopicIds: boolean,
     isOfFollower: boolean,
     isReadable: IsReadable,
+    draft: FetchSession | undefined,
   ): FetchSession | null {
     const wanted = request.topics.reduce((sum, topic) => sum + topic.partitions.length, 0);
     if (wanted === 0 || this.#slots === 0) return null;
@@ -352,13 +381,10 @@ export class FetchSessionCache {
     if (this.#partitionCount + wanted > FETCH_SESSION_PARTITIONS_MAX) return null;
     const now = this.#clock.monotonicMs();
     if (this.#sessions.size >= this.#slots && !this.#makeRoom(wanted, now)) return null;
-    let id: number;
-    do id = 1 + this.#random.below(EPOCH_MAX - 1);
-    while (this.#sessions.has(id));
-    const session = new FetchSession(id, usesTopicIds, now, isOfFollower);
-    for (const topic of request.topics) session.put(topic, isReadable);
-    if (session.isStray) return null;
-    this.#sessions.set(id, session);
+    const session = draft ?? new FetchSession(this.#freeId(), usesTopicIds, now, isOfFollower);
+    if (draft === undefined) for (const topic of request.topics) session.put(topic, isReadable);
+    if (session.isStray || this.#sessions.has(session.id)) return null;
+    this.#sessions.set(session.id, session);
     this.#partitionCount += session.size;
     return session;
   }

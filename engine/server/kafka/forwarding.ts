@@ -14,6 +14,8 @@ import type { NodeCall, NodeServices, Reply, ServedApi } from "./call.ts";
 import { MessageReply, failCall } from "./call.ts";
 import { configRequest } from "./broker_configs.ts";
 import { requesterOf } from "./requester.ts";
+import { readInt32 } from "../../core/base/int64.ts";
+import { bodyFields, shapeOf } from "../../core/wire/layout.ts";
 
 /** Wraps an API to forward its requests to a remote controller. Most APIs are returned unchanged. */
 export function withControllerRole<S extends NodeServices>(
@@ -51,13 +53,14 @@ async function forward(
 ): Promise<void> {
   try {
     const response = await controller.forward({ ...requesterOf(call), bytes });
+    if (call.api.name.endsWith("Acls")) await call.services.access?.authorizer.catchUp(call.services.clock);
     const reader = new Reader(response, 0, response.length, REQUEST_HEAP_BYTES_MAX);
     decodeFrom(responseHeader, responseHeaderVersion(call.api, call.version), reader);
     // This broker applies the controller's throttle time, because it has the client's connection.
-    const decoded = decode(call.api.response, call.version, response, reader.at, response.length);
-    call.throttle((decoded as { readonly throttleTimeMs?: number }).throttleTimeMs ?? 0);
-    if (refused.length === 0) return call.answer(new ForwardedReply(response.subarray(reader.at)));
-    const { responses } = decoded as { readonly responses: readonly AlteredResource[] };
+    const body = response.subarray(reader.at);
+    call.throttle(throttleTimeOf(call, body));
+    if (refused.length === 0) return call.answer(new ForwardedReply(body));
+    const { responses } = decode(call.api.response, call.version, body) as { responses: readonly AlteredResource[] };
     call.answer(refusal(call, [...responses, ...refused]));
   } catch (error) {
     if (!(error instanceof KafkaError)) return failCall(call, error);
@@ -65,6 +68,13 @@ async function forward(
     call.services.logger.warn(`a request was not forwarded: ${error.message}`, fields);
     call.caller.abort("the controller does not respond"); // the client retries
   }
+}
+
+/** It leads the responses that can be large, such as that of CreateTopics, so those need not be decoded. */
+function throttleTimeOf({ api: { response }, version }: NodeCall, body: Uint8Array): number {
+  const [[firstName]] = bodyFields(response.fields, shapeOf(response, version));
+  if (firstName === "throttleTimeMs") return readInt32(body, 0);
+  return (decode(response, version, body) as { readonly throttleTimeMs?: number }).throttleTimeMs ?? 0;
 }
 
 /** AlterConfigs and IncrementalAlterConfigs responses have the same fields. */

@@ -27,6 +27,7 @@ export class KafkaConnection extends Connection<NodeCall> implements Caller {
   principal: Principal = ANONYMOUS;
   login: Login | null = null;
   produceHold: Promise<void> | null = null;
+  fetchHold: Promise<void> | undefined = undefined;
   rights: Rights | null = null;
   #closeActions: Map<string, () => void> | null = null;
   readonly #dispatcher: Dispatcher;

@@ -20,13 +20,23 @@ export async function changePartitions<Requested>(
   topics: readonly RequestedTopic<Requested>[],
   change: (part: readonly (Requested & { readonly topic: string })[]) => Promise<readonly Outcome[]>,
 ): Promise<(readonly Outcome[])[]> {
-  const changes = topics.flatMap(({ name, partitions }) =>
-    partitions.map((requested) => ({ ...requested, topic: name })),
-  );
-  const parts = Array.from({ length: Math.ceil(changes.length / PART_PARTITIONS_MAX) }, (_, index) =>
-    changes.slice(index * PART_PARTITIONS_MAX, (index + 1) * PART_PARTITIONS_MAX),
-  );
-  const outcomes = (await mapInTurns(call.services.clock, parts, change)).flat();
+  const { clock } = call.services;
+  const outcomes: Outcome[] = [];
+  await mapInTurns(clock, partsOf(topics), async (part) => outcomes.push(...(await change(part))));
   let at = 0;
-  return topics.map(({ partitions }) => outcomes.slice(at, (at += partitions.length)));
+  return mapInTurns(clock, topics, ({ partitions }) => outcomes.slice(at, (at += partitions.length)));
+}
+
+function* partsOf<Requested>(
+  topics: readonly RequestedTopic<Requested>[],
+): Generator<(Requested & { readonly topic: string })[]> {
+  let part: (Requested & { readonly topic: string })[] = [];
+  for (const { name, partitions } of topics) {
+    for (const requested of partitions) {
+      if (part.push({ ...requested, topic: name }) < PART_PARTITIONS_MAX) continue;
+      yield part;
+      part = [];
+    }
+  }
+  if (part.length > 0) yield part;
 }

@@ -72,6 +72,7 @@ export class Router<S extends NodeServices = Services> {
       answerUnsupportedVersion(call);
       return call;
     }
+    call.isPipelined = served.isPipelined;
     try {
       served.serve(call, frame, this.#bodyAt);
       return call;

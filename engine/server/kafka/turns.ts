@@ -46,6 +46,29 @@ export async function mapInTurns<Item, Result>(
   return results;
 }
 
+/** Runs a generator to its end and returns its result. It yields to the event loop only where the generator pauses. */
+export async function finishInTurns<Result>(clock: Clock, steps: Iterator<unknown, Result>): Promise<Result> {
+  const turn = new Turn(clock, TURN_MS_MAX);
+  for (let step = steps.next(); ; step = steps.next()) {
+    if (step.done === true) return step.value;
+    if (turn.isOver) await turn.next();
+  }
+}
+
+/** `once` for lists that may be as long as the cluster is large. */
+export async function onceInTurns<Item>(
+  clock: Clock,
+  items: Iterable<Item>,
+  keyOf: (item: Item) => unknown,
+): Promise<Item[]> {
+  const seen = new Set<unknown>();
+  const first: Item[] = [];
+  await mapInTurns(clock, items, (item) => {
+    if (seen.size < seen.add(keyOf(item)).size) first.push(item);
+  });
+  return first;
+}
+
 /** Groups that are taken up in one turn: each costs some tens of microseconds. */
 const GROUPS_PER_TURN = 32;
 

@@ -26,6 +26,18 @@ export const CONNECTION_ANSWER_BYTES_MAX = 1024 * 1024;
  */
 export const CONFIGS_TOLD_MAX = 200_000;
 
+/** Text of topic configs in one response. That is some 200,000 topics, or fewer with synonyms and documentation. */
+export const TOPIC_CONFIG_TEXT_MAX = 256 * 1024 * 1024;
+
+/** A larger request is decoded in turns. This many bytes hold at most a few milliseconds of work. */
+export const DECODED_AT_ONCE_BYTES_MAX = 128 * 1024;
+
+/** A response with more array elements is encoded in turns, before it is next in line. */
+export const ENCODED_AT_ONCE_ELEMENTS_MAX = 8_192;
+
+/** A fetch that has to look at more partitions of its session does so in turns. */
+export const FETCHED_AT_ONCE_PARTITIONS_MAX = 4_096;
+
 /** Answers encoded into one buffer before it is handed to the socket. */
 export const FLUSH_BYTES_MAX = 256 * 1024;
 

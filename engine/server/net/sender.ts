@@ -257,7 +257,8 @@ export class Sender {
       if (isFile) this.#residentTo = 0;
       else this.#queuedBytes -= left;
     }
-    if (this.#first >= SENT_PARTS_MAX) {
+    // Not before half are sent: moving the rest each time would be quadratic in a response's partitions.
+    if (this.#first >= SENT_PARTS_MAX && 2 * this.#first >= this.#parts.length) {
       this.#parts.splice(0, this.#first);
       this.#first = 0;
     }

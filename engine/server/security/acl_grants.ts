@@ -41,8 +41,9 @@ export class Grants {
     return this.#byPattern.size === 0 && (this.hosts?.size ?? 0) === 0;
   }
 
-  get acls(): StoredAcl[] {
-    return [...this.#byPattern.values()].flat();
+  hasSome(isWanted: (acl: StoredAcl) => boolean): boolean {
+    for (const acls of this.#byPattern.values()) if (acls.some(isWanted)) return true;
+    return false;
   }
 
   /** Returns the verdict for the named resource. */
@@ -65,7 +66,8 @@ export class Grants {
   }
 
   remove(acl: StoredAcl): void {
-    const left = (this.#byPattern.get(patternOf(acl)) ?? []).filter(({ id }) => id !== acl.id);
+    // Not by id: after a snapshot the same ACL is here twice for a moment, as two objects.
+    const left = (this.#byPattern.get(patternOf(acl)) ?? []).filter((other) => other !== acl);
     if (left.length === 0) this.#byPattern.delete(patternOf(acl));
     else this.#byPattern.set(patternOf(acl), left);
     this.#note(

@@ -49,17 +49,35 @@ export class AclIndex {
 
   /** Applies the changes since the last image. Returns whether any ACL changed. */
   follow(image: MetadataImage): boolean {
-    const { preserved } = image.parts;
-    if (preserved === this.#followed) return false;
     let isChanged = false;
+    for (const hasChanged of this.followInSteps(image)) isChanged ||= hasChanged;
+    return isChanged;
+  }
+
+  /**
+   * `follow`, one ACL at a time; each step says whether it changed the index. It must end before the next one begins.
+   * In this order, no state in between allows what both images deny.
+   */
+  *followInSteps({ parts: { preserved } }: MetadataImage): Generator<boolean, void, undefined> {
+    if (preserved === this.#followed) return;
+    const [newDenies, newAllows, oldAllows, oldDenies]: StoredAcl[][] = [[], [], [], []];
+    const isAllow = ({ permissionType }: StoredAcl): boolean => permissionType === Permission.ALLOW;
     for (const { before, key, now } of preserved.differencesFrom(this.#followed)) {
+      yield false;
       if (!isAclKey(key)) continue;
-      isChanged = true;
-      if (before !== undefined) this.#remove(aclOfFrame(before));
-      if (now !== undefined) this.#add(aclOfFrame(now));
+      const [removed, added] = [before && aclOfFrame(before), now && aclOfFrame(now)];
+      if (removed !== undefined) (isAllow(removed) ? oldAllows : oldDenies).push(removed);
+      if (added !== undefined) (isAllow(added) ? newAllows : newDenies).push(added);
+    }
+    for (const acl of newDenies.concat(newAllows)) {
+      this.#add(acl);
+      yield true;
+    }
+    for (const acl of oldAllows.concat(oldDenies)) {
+      this.#remove(acl);
+      yield true;
     }
     this.#followed = preserved;
-    return isChanged;
   }
 
   /** Returns the operations that `client` may perform on the named resource. */
@@ -94,7 +112,7 @@ export class AclIndex {
       acl.permissionType === Permission.ALLOW && (acl.operation === operation || acl.operation === Operation.ALL);
     const isOverruled = (acl: StoredAcl): boolean =>
       sides.some((side) => includesOperation(deniedBy(side.aboutAllOf(acl)), operation));
-    return sides.some(({ acls }) => acls.some((acl) => isAllowing(acl) && !isOverruled(acl)));
+    return sides.some((side) => side.hasSome((acl) => isAllowing(acl) && !isOverruled(acl)));
   }
 
   #hasPattern(type: ResourceType, name: string): boolean {

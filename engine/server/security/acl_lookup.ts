@@ -1,7 +1,7 @@
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import { aclOfFrame, isAclKey } from "../../cluster/metadata/preserved.ts";
 import type { StoredAcl } from "../../cluster/metadata/preserved.ts";
-import type { SharedMap } from "../../cluster/metadata/shared_map.ts";
+import type { Difference, SharedMap } from "../../cluster/metadata/shared_map.ts";
 import { SetMap } from "../../core/base/set_map.ts";
 
 /**
@@ -13,24 +13,33 @@ export class AclLookup {
   readonly #byName = new SetMap<string, StoredAcl>();
   readonly #byPrincipal = new SetMap<string, StoredAcl>();
   #followed: SharedMap<Uint8Array> | null = null;
+  /** What is left to do to reach `#followed`. */
+  #steps: Iterator<void> = [].values();
 
   /** All ACLs with this name and principal (null: any), and perhaps others. Valid until another image. */
   candidates(image: MetadataImage, name: string | null, principal: string | null): Iterable<StoredAcl> {
-    this.#follow(image.parts.preserved);
+    for (const steps = this.followInSteps(image); steps.next().done !== true;);
     if (name === null) return principal === null ? this.#all : this.#byPrincipal.get(principal);
     const ofName = this.#byName.get(name);
     const ofPrincipal = principal === null ? ofName : this.#byPrincipal.get(principal);
     return ofName.size <= ofPrincipal.size ? ofName : ofPrincipal;
   }
 
-  #follow(preserved: SharedMap<Uint8Array>): void {
+  /** Does ahead of `candidates` what would take it long. Calls for other images may come between the steps. */
+  *followInSteps({ parts: { preserved } }: MetadataImage): Generator<void, void, undefined> {
+    while (this.#steps.next().done !== true) yield;
     if (preserved === this.#followed) return;
-    for (const { before, key, now } of preserved.differencesFrom(this.#followed)) {
-      if (!isAclKey(key)) continue;
-      if (before !== undefined) this.#change("delete", aclOfFrame(before));
-      if (now !== undefined) this.#change("add", aclOfFrame(now));
-    }
+    const steps = (this.#steps = this.#apply(preserved.differencesFrom(this.#followed)));
     this.#followed = preserved;
+    while (steps.next().done !== true) yield;
+  }
+
+  *#apply(differences: Iterable<Difference<Uint8Array>>): Generator<void, void, undefined> {
+    for (const { before, key, now } of differences) {
+      if (isAclKey(key) && before !== undefined) this.#change("delete", aclOfFrame(before));
+      if (isAclKey(key) && now !== undefined) this.#change("add", aclOfFrame(now));
+      yield;
+    }
   }
 
   #change(action: "add" | "delete", acl: StoredAcl): void {

@@ -75,9 +75,14 @@ export function planAclDeletion(
 
 /** DescribeAcls (29). */
 export function findAcls(image: MetadataImage, filter: AclFilter, lookup: AclLookup = new AclLookup()): StoredAcl[] {
+  return aclCandidates(image, filter, lookup).filter((acl) => matches(filter, acl));
+}
+
+/** All ACLs that the filter matches, and perhaps others. */
+export function aclCandidates(image: MetadataImage, filter: AclFilter, lookup: AclLookup): StoredAcl[] {
   // MATCH also finds the wildcard and prefixes, which are stored under other names.
   const name = filter.patternTypeFilter === PatternType.MATCH ? null : filter.resourceNameFilter;
-  return [...lookup.candidates(image, name, filter.principalFilter)].filter((acl) => matches(filter, acl));
+  return [...lookup.candidates(image, name, filter.principalFilter)];
 }
 
 /** Whether this release knows every enum code in the filter. */
@@ -105,7 +110,7 @@ function isBetween(code: number, first: number, last: number): boolean {
   return code >= first && code <= last;
 }
 
-function matches(filter: AclFilter, acl: Acl): boolean {
+export function matches(filter: AclFilter, acl: Acl): boolean {
   const { hostFilter, operation, permissionType, principalFilter, resourceTypeFilter } = filter;
   return (
     (resourceTypeFilter === ResourceType.ANY || resourceTypeFilter === acl.resourceType) &&

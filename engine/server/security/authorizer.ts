@@ -18,6 +18,8 @@ import type { AuthorizerSettings } from "../../core/config/authorizer_settings.t
 import type { Principal } from "../../core/model/principal.ts";
 import { formatPrincipal } from "../../core/model/principal.ts";
 import { clientHostOf } from "../net/client_host.ts";
+import { Turn } from "../../io/async/turn.ts";
+import type { Clock } from "../../io/clock.ts";
 
 /** A required permission: an operation on a resource type. */
 export interface Need {
@@ -41,11 +43,14 @@ const CACHED_TOPICS_MAX = 1_000;
 
 const LOGGED_LENGTH_MAX = 500;
 const NOT_LOADED = -1;
+/** A change of up to half as many ACLs takes effect at once. It takes a few milliseconds. */
+const STEPS_AT_ONCE = 1_000;
+const STEPS_PER_CLOCK_CHECK = 32;
 
 /**
  * Authorizes operations against the ACLs in the store's current metadata.
  *
- * Owner: the Broker, if authorization is enabled. Concurrency: none. Errors: none.
+ * Owner: the Broker, if authorization is enabled. Concurrency: see `catchUp`. Errors: none.
  */
 export class Authorizer {
   readonly #image: () => MetadataImage;
@@ -55,6 +60,8 @@ export class Authorizer {
   #followed: MetadataImage | null = null;
   /** Grows whenever ACLs change. */
   #generation = NOT_LOADED;
+  /** The change that `catchUp` is applying in turns. */
+  #underWay: { readonly steps: Iterator<void>; readonly done: Promise<void> } | null = null;
 
   constructor(settings: AuthorizerSettings, image: () => MetadataImage, logger: Logger) {
     this.#image = image;
@@ -72,12 +79,46 @@ export class Authorizer {
 
   /** A change invalidates cached results. It is negative until metadata loads; only super users have access then. */
   get generation(): number {
-    const image = this.#image();
-    if (image === this.#followed) return this.#generation;
-    this.#followed = image;
-    const isFirst = this.#generation < 0 && image.position.offset >= 0;
-    if (this.#index.follow(image) || isFirst) this.#generation++;
+    if (this.#underWay !== null) {
+      // Who cannot wait for the first ACLs must not be denied for lack of them.
+      if (this.#generation === NOT_LOADED) advance(this.#underWay.steps, Infinity);
+    } else if (this.#image() !== this.#followed) advance(this.#follow(this.#image()), Infinity);
     return this.#generation;
+  }
+
+  /**
+   * Applies the current image's ACLs, many of them in turns, and resolves when they are in force. Null: they are now.
+   * Meanwhile a decision is that of the old ACLs or of the new ones. Without this call, the next decision applies them
+   * all at once.
+   */
+  catchUp(clock: Clock): Promise<void> | null {
+    if (this.#underWay === null) return this.#begin(clock);
+    const { done } = this.#underWay;
+    if (this.#image().parts.preserved === this.#followed!.parts.preserved) return done;
+    return done.then(() => this.#underWay?.done ?? this.#begin(clock) ?? undefined);
+  }
+
+  #begin(clock: Clock): Promise<void> | null {
+    if (this.#image() === this.#followed) return null;
+    const steps = this.#follow(this.#image());
+    if (advance(steps, STEPS_AT_ONCE)) return null;
+    const finish = async (): Promise<void> => {
+      const turn = new Turn(clock);
+      await turn.next();
+      while (!advance(steps, STEPS_PER_CLOCK_CHECK)) if (turn.isOver) await turn.next();
+    };
+    this.#underWay = { steps, done: finish() };
+    return this.#underWay.done;
+  }
+
+  *#follow(image: MetadataImage): Generator<void, void, undefined> {
+    this.#followed = image;
+    for (const hasChanged of this.#index.followInSteps(image)) {
+      if (hasChanged && this.#generation !== NOT_LOADED) this.#generation++;
+      yield;
+    }
+    if (this.#generation === NOT_LOADED && image.position.offset >= 0) this.#generation++;
+    this.#underWay = null;
   }
 
   isSuperUser(principal: string): boolean {
@@ -96,6 +137,12 @@ export class Authorizer {
       host,
     });
   }
+}
+
+/** Takes at most `count` steps, and returns whether none is left. */
+function advance(steps: Iterator<void>, count: number): boolean {
+  for (let taken = 0; taken < count; taken++) if (steps.next().done === true) return true;
+  return false;
 }
 
 const NAMES_OF_TYPES = namesOf(ResourceType);
@@ -126,6 +173,10 @@ export class Rights {
     this.#authorizer = authorizer;
     this.#client = { principal: formatPrincipal(principal), host };
     this.#isSuperUser = authorizer.isSuperUser(this.#client.principal);
+  }
+
+  get isSuperUser(): boolean {
+    return this.#isSuperUser;
   }
 
   /** Checks an operation that the client requested, and logs a denial. */

@@ -2,7 +2,7 @@ import { ErrorCode } from "../../core/model/error_code.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import type { Outcome, Plan, PlanContext } from "../../cluster/metadata/plans/plan.ts";
 import { DONE, refused } from "../../cluster/metadata/plans/plan.ts";
-import { preservedRecords, storedQuota } from "../../cluster/metadata/preserved.ts";
+import { preservedRecords, storedQuotaRecord } from "../../cluster/metadata/preserved.ts";
 import type { MetadataRecord } from "../../cluster/metadata/records.ts";
 
 /** One side of who a quota is about: all of a type by default when the name is null (KIP-546). */
@@ -80,7 +80,7 @@ export function planClientQuotas(
       continue;
     }
     for (const op of ops) {
-      const before = storedQuota(image, { entity: partsOf(entity), key: op.key });
+      const before = storedQuotaRecord(image, { entity: partsOf(entity), key: op.key })?.value ?? null;
       const isChange = op.remove ? before !== null : before !== op.value;
       if (!isChange) continue;
       const { remove } = op;
@@ -92,20 +92,35 @@ export function planClientQuotas(
   return { records, results: [...results.values()] };
 }
 
-/** DescribeClientQuotas (48). */
-export function describeClientQuotas(
+/** DescribeClientQuotas (48). It pauses after each quota that it looks at. */
+export function* describeClientQuotas(
   image: MetadataImage,
   filter: QuotaFilter,
-): Outcome & { readonly entries: readonly DescribedQuota[] | null } {
+): Generator<void, Outcome & { readonly entries: readonly DescribedQuota[] | null }, undefined> {
   const refusal = filterRefusal(filter);
   if (refusal !== null) return { ...refusal, entries: null };
-  const entries: DescribedQuota[] = [];
-  for (const { entity, values } of storedQuotas(image).values()) {
+  const entries = new Map<string, { entity: QuotaEntityPart[]; values: { key: string; value: number }[] }>();
+  for (const { entity: parts, key, value } of candidatesOf(image, filter)) {
+    yield;
+    const entity = entityOf(parts);
     if (!matches(entity, filter)) continue;
-    entries.push({ entity: partsOf(entity), values: [...values].map(([key, value]) => ({ key, value })) });
+    const entry = entries.get(entityKey(entity)) ?? { entity: partsOf(entity), values: [] };
+    entry.values.push({ key, value });
+    entries.set(entityKey(entity), entry);
   }
   // Kafka says "" where the others say null.
-  return { ...DONE, errorMessage: "", entries };
+  return { ...DONE, errorMessage: "", entries: [...entries.values()] };
+}
+
+/** A filter that names one entity needs no look at the others. */
+function candidatesOf(
+  image: MetadataImage,
+  { components, strict }: QuotaFilter,
+): Iterable<{ readonly entity: readonly QuotaEntityPart[]; readonly key: string; readonly value: number }> {
+  const isOne = strict && components.every(({ matchType }) => matchType !== MatchType.SPECIFIED);
+  if (!isOne) return preservedRecords(image, "clientQuota");
+  const entity = components.map(({ entityType, match }) => ({ entityType, entityName: match }));
+  return [...CLIENT_KEYS.keys(), ...IP_KEYS.keys()].flatMap((key) => storedQuotaRecord(image, { entity, key }) ?? []);
 }
 
 function filterRefusal({ components }: QuotaFilter): Outcome | null {
@@ -136,18 +151,6 @@ function matches(entity: Entity, { components, strict }: QuotaFilter): boolean {
     if (!entity.has(entityType)) return false;
     return matchType === MatchType.SPECIFIED || entity.get(entityType) === match;
   });
-}
-
-function storedQuotas(image: MetadataImage): Map<string, { entity: Entity; values: Map<string, number> }> {
-  const quotas = new Map<string, { entity: Entity; values: Map<string, number> }>();
-  for (const record of preservedRecords(image, "clientQuota")) {
-    const entity = entityOf(record.entity);
-    const key = entityKey(entity);
-    const quota = quotas.get(key) ?? { entity, values: new Map<string, number>() };
-    quota.values.set(record.key, record.value);
-    quotas.set(key, quota);
-  }
-  return quotas;
 }
 
 function entityRefusal(entity: Entity): string | null {

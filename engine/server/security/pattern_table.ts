@@ -91,19 +91,27 @@ export class PatternTable {
 
   /** Rehashes into arrays with twice the space for the live entries plus a new one of `size` words. */
   #rehash(size: number): void {
-    const kept: { readonly hash: number; readonly entry: Int32Array }[] = [];
-    for (let slot = 0; slot < this.#slots.length; slot += 2) {
-      const place = this.#slots[slot + 1]!;
+    const [slots, entries] = [this.#slots, this.#entries];
+    const keptSlots: number[] = [];
+    let words = size;
+    for (let slot = 0; slot < slots.length; slot += 2) {
+      const place = slots[slot + 1]!;
       if ((this.#bitsAt(place, WHOLE) | this.#bitsAt(place, START)) === 0) continue;
-      const entry = this.#entries.subarray(place, place + sizeOf(this.#entries[place + LENGTH]!));
-      kept.push({ hash: this.#slots[slot]!, entry });
+      keptSlots.push(slot);
+      words += sizeOf(entries[place + LENGTH]!);
     }
-    this.#slots = new Int32Array(2 * 2 ** Math.ceil(Math.log2(Math.max(SLOTS_MIN, 4 * kept.length))));
-    this.#entries = new Int32Array(2 * kept.reduce((sum, { entry }) => sum + entry.length, size));
+    this.#slots = new Int32Array(2 * 2 ** Math.ceil(Math.log2(Math.max(SLOTS_MIN, 4 * keptSlots.length))));
+    this.#entries = new Int32Array(2 * words);
     this.#characters = new Uint16Array(this.#entries.buffer);
     this.#end = 1;
     this.#count = 0;
-    for (const { entry, hash } of kept) this.#entries.set(entry, this.#take(hash, entry.length));
+    for (const slot of keptSlots) {
+      const from = slots[slot + 1]!;
+      const length = sizeOf(entries[from + LENGTH]!);
+      const to = this.#take(slots[slot]!, length);
+      // A view of each entry would cost more than copying its few words.
+      for (let at = 0; at < length; at++) this.#entries[to + at] = entries[from + at]!;
+    }
   }
 }
 

@@ -62,19 +62,22 @@ export function planScramCredentials(
   };
 }
 
-/** DescribeUserScramCredentials (50); no users means all. Keys are told to nobody. */
-export function describeScramUsers(
+/** DescribeUserScramCredentials (50); no users means all. Keys are told to nobody. It pauses after each user. */
+export function* describeScramUsers(
   image: MetadataImage,
   users: readonly { readonly name: string }[] | null,
-): DescribedScramUser[] {
-  const stored = new Map<string, { mechanism: number; iterations: number }[]>();
-  for (const { name, mechanism, iterations } of preservedRecords(image, "userScramCredential")) {
-    stored.set(name, [...(stored.get(name) ?? []), { mechanism, iterations }]);
-  }
-  const asked = users === null || users.length === 0 ? [...stored.keys()] : users.map(({ name }) => name);
+): Generator<void, DescribedScramUser[], undefined> {
+  const asked = users?.map(({ name }) => name) ?? [];
   const { repeated } = separateDuplicates(asked);
-  return [...new Set(asked)].map((user) => {
-    const credentialInfos = (stored.get(user) ?? []).sort((one, other) => one.mechanism - other.mechanism);
+  const names = new Set(asked);
+  for (const { name } of asked.length === 0 ? preservedRecords(image, "userScramCredential") : []) {
+    names.add(name);
+    yield;
+  }
+  const describe = (user: string): DescribedScramUser => {
+    const credentialInfos = [...MECHANISMS.keys()]
+      .flatMap((mechanism) => preservedScramCredential(image, mechanism, user) ?? [])
+      .map(({ iterations, mechanism }) => ({ mechanism, iterations }));
     if (repeated.has(user)) {
       const text = `A user is described once in a request: ${user}`;
       return { user, ...refused(ErrorCode.DUPLICATE_RESOURCE, text), credentialInfos: [] };
@@ -84,7 +87,13 @@ export function describeScramUsers(
     }
     // Kafka says "" where the others say null.
     return { user, ...DONE, errorMessage: "", credentialInfos };
-  });
+  };
+  const described: DescribedScramUser[] = [];
+  for (const user of names) {
+    described.push(describe(user));
+    yield;
+  }
+  return described;
 }
 
 function deletionRefusal(image: MetadataImage, name: string, mechanism: number): Outcome | null {

@@ -7,6 +7,7 @@ import { Authorizer } from "../../security/authorizer.ts";
 import type { Rights } from "../../security/authorizer.ts";
 import type { Access, NodeCall, ListedApi } from "../call.ts";
 import type { Guard, Guarded } from "./guard.ts";
+import { FREE } from "./guard.ts";
 
 export interface AccessOptions {
   readonly settings: AuthorizerSettings;
@@ -23,12 +24,12 @@ export interface AccessOptions {
  * Owner: the Broker. Errors: handler rejections propagate.
  */
 export class AccessControl implements Access {
-  readonly #authorizer: Authorizer;
+  readonly authorizer: Authorizer;
   readonly #guards: Readonly<Record<string, Guard | undefined>>;
 
   /** Asserts that every served API has an access rule. */
   constructor({ apis, guards, image, logger, settings }: AccessOptions) {
-    this.#authorizer = new Authorizer(settings, image, logger);
+    this.authorizer = new Authorizer(settings, image, logger);
     this.#guards = guards;
     for (const { api } of apis) {
       assert(guards[api.name] !== undefined, "an API without a row in ACCESS", api.name);
@@ -42,7 +43,7 @@ export class AccessControl implements Access {
   rightsOf({ caller }: Pick<NodeCall, "caller">): Rights {
     // Authentication changes the principal, which invalidates the cached permissions.
     if (caller.rights?.principal === caller.principal) return caller.rights;
-    return (caller.rights = this.#authorizer.rightsOf(caller.principal, caller.remoteAddress));
+    return (caller.rights = this.authorizer.rightsOf(caller.principal, caller.remoteAddress));
   }
 
   serve<Request, Response, CallType extends NodeCall>(
@@ -57,6 +58,9 @@ export class AccessControl implements Access {
       rights: this.rightsOf(call),
       go: async (allowed) => handle(allowed, call),
     };
-    return guard(request, guarded as unknown as Guarded<unknown, unknown>) as Promise<Response>;
+    const check = (): Promise<Response> =>
+      guard(request, guarded as unknown as Guarded<unknown, unknown>) as Promise<Response>;
+    if (guard === FREE || guarded.rights.isSuperUser) return check();
+    return this.authorizer.catchUp(call.services.clock)?.then(check) ?? check();
   }
 }

@@ -29,7 +29,7 @@ export function guard<Request, Response>(
 export const FREE: Guard = (request, { go }) => go(request);
 
 /** The handler authorizes the request, because a guard would be too slow or lack the necessary information. */
-export const IN_HANDLER: Guard = FREE;
+export const IN_HANDLER: Guard = (request, { go }) => go(request);
 
 export const CLUSTER_DENIED = {
   errorCode: ErrorCode.CLUSTER_AUTHORIZATION_FAILED,

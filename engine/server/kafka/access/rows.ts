@@ -4,6 +4,7 @@ import type { Need, Rights } from "../../security/authorizer.ts";
 import type { AnswerOf } from "../call.ts";
 import { eachAllowed, guard } from "./guard.ts";
 import type { Guard } from "./guard.ts";
+import { mapInTurns } from "../turns.ts";
 
 /** Allows or denies the whole request by one cluster permission. */
 export function onCluster<Request, Response>(
@@ -38,7 +39,8 @@ export function onEach<Request, Response>() {
       const results = await eachAllowed(call.services, items, (item) => isAllowed(item, rights), {
         go: async (allowed) => {
           const response = await go({ ...request, [requestKey]: allowed });
-          return (response[responseKey] as ReturnType<typeof refuse>[]).map((result) => narrow(result, rights));
+          const unchecked = response[responseKey] as ReturnType<typeof refuse>[];
+          return mapInTurns(call.services.clock, unchecked, (result) => narrow(result, rights));
         },
         refuse,
       });

@@ -36,7 +36,7 @@ import {
   DESCRIBE_TOPIC_CONFIGS,
   READ_TOPIC,
 } from "../../security/needs.ts";
-import { TOPIC_DENIED, eachAllowed, guard, filterInTurns } from "./guard.ts";
+import { TOPIC_DENIED, eachAllowed, guard, filterInTurns, splitByPermission } from "./guard.ts";
 import { mapInTurns } from "../turns.ts";
 import { narrowed } from "./operations.ts";
 import { onEach } from "./rows.ts";
@@ -66,7 +66,7 @@ const metadata = guard<typeof metadataRequest, typeof metadataResponse>(async (r
   const isVisible = ({ name }: { readonly name: string | null }): boolean =>
     !isAll || rights.has(DESCRIBE_TOPIC, name ?? "");
   const seen = isNothing ? [] : await filterInTurns(call.services, response.topics, isVisible);
-  const described = seen.map((topic) => ({
+  const described = await mapInTurns(call.services.clock, seen, (topic) => ({
     ...topic,
     topicAuthorizedOperations: narrowed(topic.topicAuthorizedOperations, rights, ResourceType.TOPIC, topic.name ?? ""),
   }));
@@ -214,34 +214,18 @@ const describeProducers = onEach<typeof describeProducersRequest, typeof describ
 
 const describeTopicPartitions = guard<typeof describeTopicPartitionsRequest, typeof describeTopicPartitionsResponse>(
   async (request, { call, go, rights }) => {
-    const isAll = request.topics.length === 0;
-    // Expanding "all" to the visible topics keeps pages full and keeps hidden topics out of the cursor.
-    const { services } = call;
-    const named: { readonly name: string }[] = isAll
-      ? await filterInTurns(services, services.store.image.topics(), ({ name }) => rights.has(DESCRIBE_TOPIC, name))
-      : await filterInTurns(services, request.topics, ({ name }) => rights.allow(DESCRIBE_TOPIC, name));
-    const names = new Set(named.map(({ name }) => name));
-    const refused = isAll
-      ? []
-      : request.topics
-          .filter(({ name }) => !names.has(name))
-          .map(({ name }) => ({
-            errorCode: DENIED,
-            name,
-            topicId: ZERO_UUID,
-            isInternal: isInternalTopic(name),
-            partitions: [],
-          }));
-    let { cursor } = request;
-    if (cursor !== null && isAll && !names.has(cursor.topicName)) {
-      // The cursor's topic is deleted or hidden, so the page starts at the next one.
-      const { topicName } = cursor;
-      const next = [...names].filter((name) => name > topicName).sort()[0];
-      if (next === undefined) return { topics: [] };
-      cursor = { topicName: next, partitionIndex: 0 };
-    }
-    if (named.length === 0) return { topics: refused };
-    const response = await go({ ...request, cursor, topics: named.map(({ name }) => ({ name })) });
+    // The handler authorizes "all topics" as it fills the page, so that a page costs only what it holds.
+    const isAllowed = ({ name }: { readonly name: string }): boolean => rights.allow(DESCRIBE_TOPIC, name);
+    const { allowed, refused: denied } = await splitByPermission(call.services, request.topics, isAllowed);
+    const refused = denied.map(({ name }) => ({
+      errorCode: DENIED,
+      name,
+      topicId: ZERO_UUID,
+      isInternal: isInternalTopic(name),
+      partitions: [],
+    }));
+    if (allowed.length === 0 && refused.length > 0) return { topics: refused };
+    const response = await go({ ...request, topics: allowed });
     const topics = response.topics.map((topic) => ({
       ...topic,
       topicAuthorizedOperations: narrowed(

@@ -7,9 +7,10 @@
  * - Answered when the change is durable and in force on this node.
  */
 import {
-  findAcls,
+  aclCandidates,
   isKnownAcl,
   isKnownFilter,
+  matches,
   planAclCreation,
   planAclDeletion,
 } from "../../security/acls.ts";
@@ -24,8 +25,9 @@ import { findApi } from "../../../core/wire/apis.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
 import { WireError } from "../../../core/wire/wire_error.ts";
 import { sharedApi } from "../call.ts";
-import type { Access, AnswerOf, NodeCall } from "../call.ts";
+import type { Access, AnswerOf, NodeCall, NodeServices } from "../call.ts";
 import { AclLookup } from "../../security/acl_lookup.ts";
+import { finishInTurns, mapInTurns } from "../turns.ts";
 
 const DISABLED = {
   errorCode: ErrorCode.SECURITY_DISABLED,
@@ -34,10 +36,12 @@ const DISABLED = {
 
 const LOOKUPS = new WeakMap<Access, AclLookup>();
 
-/** One for each node, from its first request about ACLs. */
-function lookupOf(access: Access): AclLookup {
+/** One for each node, from its first request about ACLs. It has followed the store's image when this resolves. */
+async function lookupOf(access: Access, { clock, store }: NodeServices): Promise<AclLookup> {
   if (!LOOKUPS.has(access)) LOOKUPS.set(access, new AclLookup());
-  return LOOKUPS.get(access)!;
+  const lookup = LOOKUPS.get(access)!;
+  await finishInTurns(clock, lookup.followInSteps(store.image));
+  return lookup;
 }
 
 export const describeAcls = sharedApi(
@@ -61,41 +65,51 @@ export const deleteAcls = sharedApi(
   remove,
 );
 
-function describe(
+async function describe(
   filter: ValueOf<typeof describeAclsRequest>,
-  { services: { access, store } }: NodeCall,
-): AnswerOf<typeof describeAclsResponse> {
+  { services }: NodeCall,
+): Promise<AnswerOf<typeof describeAclsResponse>> {
+  const { access, clock, store } = services;
   if (access === null) return { ...DISABLED, resources: [] };
   requireKnown(isKnownFilter(filter));
-  const found = findAcls(store.image, filter, lookupOf(access));
-  const byPattern = Map.groupBy(found, ({ patternType, resourceName, resourceType }) =>
-    JSON.stringify([resourceType, resourceName, patternType]));
-  const resources = Array.from(byPattern.values(), (acls) => {
-    const { patternType, resourceName, resourceType } = acls[0]!;
-    return { resourceType, resourceName, patternType, acls };
+  const lookup = await lookupOf(access, services);
+  const byPattern = new Map<string, Pick<Acl, "patternType" | "resourceName" | "resourceType"> & { acls: Acl[] }>();
+  await mapInTurns(clock, aclCandidates(store.image, filter, lookup), (acl) => {
+    if (!matches(filter, acl)) return;
+    const { patternType, resourceName, resourceType } = acl;
+    const key = `${resourceType} ${patternType} ${resourceName}`;
+    if (!byPattern.has(key)) byPattern.set(key, { resourceType, resourceName, patternType, acls: [] });
+    byPattern.get(key)!.acls.push(acl);
   });
-  return { ...DONE, resources };
+  return { ...DONE, resources: [...byPattern.values()] };
 }
 
 async function create(
   { creations }: ValueOf<typeof createAclsRequest>,
-  { services: { access, store } }: NodeCall,
+  { services }: NodeCall,
 ): Promise<AnswerOf<typeof createAclsResponse>> {
+  const { access, clock, store } = services;
   if (access === null) return { results: creations.map(() => DISABLED) };
   const acls = creations.map(({ resourcePatternType: patternType, ...acl }): Acl =>
     ({ ...acl, patternType }));
   requireKnown(acls.every(isKnownAcl));
-  return { results: await store.change((context) => planAclCreation(context, acls, lookupOf(access))) };
+  const lookup = await lookupOf(access, services);
+  const results = await store.change((context) => planAclCreation(context, acls, lookup));
+  await access.authorizer.catchUp(clock);
+  return { results };
 }
 
 async function remove(
   { filters }: ValueOf<typeof deleteAclsRequest>,
-  { services: { access, store } }: NodeCall,
+  { services }: NodeCall,
 ): Promise<AnswerOf<typeof deleteAclsResponse>> {
+  const { access, clock, store } = services;
   if (access === null) return { filterResults: filters.map(() => ({ ...DISABLED, matchingAcls: [] })) };
   requireKnown(filters.every(isKnownFilter));
+  const lookup = await lookupOf(access, services);
   try {
-    const results = await store.change((context) => planAclDeletion(context, filters, lookupOf(access)));
+    const results = await store.change((context) => planAclDeletion(context, filters, lookup));
+    await access.authorizer.catchUp(clock);
     const filterResults = results.map(({ deleted = [], ...outcome }) =>
       ({ ...outcome, matchingAcls: deleted.map((acl) => ({ ...DONE, ...acl })) }));
     return { filterResults };

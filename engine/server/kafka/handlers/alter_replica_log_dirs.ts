@@ -41,12 +41,12 @@ async function handle(
       wanted.set(name, paths);
     }
   }
-  const results = [];
-  for (const [topicName, paths] of wanted) {
-    const partitions = await mapInTurns(call.services.clock, paths, ([partitionIndex, path]) =>
-      ({ partitionIndex, errorCode: errorOf(call, topicName, partitionIndex, path) }));
-    results.push({ topicName, partitions });
-  }
+  const { clock } = call.services;
+  const results = await mapInTurns(clock, wanted, async ([topicName, paths]) => ({
+    topicName,
+    partitions: await mapInTurns(clock, paths, ([partitionIndex, path]) =>
+      ({ partitionIndex, errorCode: errorOf(call, topicName, partitionIndex, path) })),
+  }));
   return { results };
 }
 

@@ -34,17 +34,18 @@ async function handle(
   const { clock, store } = call.services;
   const working = store.logDirectories.filter(({ disk }) => disk.fault === null);
   const topicsOf = new Map(working.map(({ dir }): [string, Described] => [dir, new Map()]));
+  const asked = new Set<Partition>();
   if (working.length > 0) {
     await mapInTurns(clock, wanted(request, call), (partition) => {
+      if (partition === undefined) return;
+      asked.add(partition);
       const topics = topicsOf.get(directoryOf(partition));
       if (topics !== undefined) add(topics, partition, describe(partition));
     });
   }
-  const isAsked = (partition: Partition) => request.topics?.some(({ partitions, topic }) =>
-    topic === partition.topic && partitions.includes(partition.index)) ?? true;
   for (const { bytesCopied, dir, partition } of store.moves.wanted()) {
     const topics = topicsOf.get(dir);
-    if (topics === undefined || !isAsked(partition)) continue;
+    if (topics === undefined || !asked.has(partition)) continue;
     // How far it lags is told in offsets, and what is copied first is the oldest part.
     const { log: { logEndOffset, logStartOffset, sizeBytes } } = partition;
     const share = Math.min(1, bytesCopied / Math.max(1, sizeBytes));
@@ -76,16 +77,16 @@ function resultOf({ dir, disk }: DirectoryPlace, topics: Described | undefined) 
   };
 }
 
-/** Opens each partition when its turn comes. */
-function* wanted(request: Request, call: Call): Generator<Partition> {
+/** Opens each partition when its turn comes. Those of other brokers are undefined, so that they count as a step. */
+function* wanted(request: Request, call: Call): Generator<Partition | undefined> {
   const { image, partitions } = call.services.store;
-  const asked = request.topics ??
-    [...image.topics()].map(({ name, partitions: all }) => ({ topic: name, partitions: all.keys() }));
-  for (const { topic, partitions: indexes } of asked) {
-    for (const index of new Set(indexes)) {
-      const partition = partitions.find(topic, index);
-      if (partition !== undefined) yield partition;
+  if (request.topics === null) {
+    for (const { name, partitions: all } of image.topics()) {
+      for (const index of all.keys()) yield partitions.find(name, index);
     }
+  }
+  for (const { topic, partitions: indexes } of request.topics ?? []) {
+    for (const index of new Set(indexes)) yield partitions.find(topic, index);
   }
 }
 

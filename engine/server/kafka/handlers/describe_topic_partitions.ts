@@ -4,6 +4,7 @@
  * - No topics means all. Topics come by name, each once; the cursor names the first partition of a page.
  * - A page holds at most `max.request.partition.size.limit` partitions, or fewer if the client wants
  *   fewer; what is left is named by the next cursor, be it there or not.
+ * - "All" leaves out the topics that the client may not describe, also from the cursor.
  * - A cursor without a partition, or on a topic that is not among those named, is INVALID_REQUEST.
  */
 import { ZERO_UUID } from "../../../core/base/uuid.ts";
@@ -18,7 +19,13 @@ import { findApi } from "../../../core/wire/apis.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
 import { servedApi } from "../call.ts";
 import type { AnswerOf, Call, Services } from "../call.ts";
-import { TOPIC_OPERATIONS, describePartition, sortedTopics } from "../cluster_view.ts";
+import { TOPIC_OPERATIONS, describePartition } from "../cluster_view.ts";
+import { Turn } from "../../../io/async/turn.ts";
+import { TURN_MS_MAX } from "../../net/broker_limits.ts";
+import { DESCRIBE_TOPIC } from "../../security/needs.ts";
+import { compareText, sortSteps } from "../sort_steps.ts";
+import { placeOf, topicNamesInOrder } from "../topic_order.ts";
+import { finishInTurns } from "../turns.ts";
 
 type Request = ValueOf<typeof describeTopicPartitionsRequest>;
 type Response = AnswerOf<typeof describeTopicPartitionsResponse>;
@@ -31,8 +38,9 @@ export const describeTopicPartitions = servedApi(
   handle,
 );
 
-function handle(request: Request, call: Call): Response {
-  const { store } = call.services;
+async function handle(request: Request, call: Call): Promise<Response> {
+  const { access, clock, store } = call.services;
+  const { image } = store;
   const limit = store.config.number("max.request.partition.size.limit");
   let room = Math.max(1, Math.min(limit, request.responsePartitionLimit));
   const from = request.cursor;
@@ -42,11 +50,17 @@ function handle(request: Request, call: Call): Response {
     return { topics: request.topics.map(({ name }) => refused(name, ErrorCode.INVALID_REQUEST)) };
   }
   const topics: Topic[] = [];
-  for (const name of topicNames(request, call)) {
-    if (from !== null && name < from.topicName) continue;
+  const isAll = request.topics.length === 0;
+  const names = await (isAll ? topicNamesInOrder(call.services, image) : namedInOrder(request, call));
+  const rights = isAll ? access?.rightsOf(call) : undefined;
+  const turn = new Turn(clock, TURN_MS_MAX);
+  for (let at = placeOf(names, from?.topicName ?? ""); at < names.length; at++) {
+    if (turn.isOver) await turn.next();
+    const name = names[at]!;
+    if (rights?.has(DESCRIBE_TOPIC, name) === false) continue;
     const first = from !== null && name === from.topicName ? Math.max(from.partitionIndex, 0) : 0;
     if (room === 0) return { topics, nextCursor: { topicName: name, partitionIndex: 0 } };
-    const topic = store.image.topic(name);
+    const topic = image.topic(name);
     if (topic === undefined) {
       topics.push(unknownTopic(name));
       continue;
@@ -61,9 +75,9 @@ function handle(request: Request, call: Call): Response {
   return { topics };
 }
 
-function topicNames(request: Request, call: Call): string[] {
-  if (request.topics.length === 0) return sortedTopics(call.services).map(({ name }) => name);
-  return [...new Set(request.topics.map(({ name }) => name))].sort();
+async function namedInOrder({ topics }: Request, { services: { clock } }: Call): Promise<readonly string[]> {
+  const names = await finishInTurns(clock, sortSteps(topics.map(({ name }) => name), compareText));
+  return names.filter((name, at) => name !== names[at - 1]);
 }
 
 function page(services: Services, topic: TopicImage, first: number, count: number): Topic {

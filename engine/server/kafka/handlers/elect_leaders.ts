@@ -11,6 +11,8 @@ import type { ValueOf } from "../../../core/wire/schema.ts";
 import { sharedApi } from "../call.ts";
 import type { AnswerOf, NodeCall } from "../call.ts";
 import { changePartitions } from "../partition_parts.ts";
+import type { PartitionImage } from "../../../cluster/metadata/image.ts";
+import { mapInTurns } from "../turns.ts";
 
 type Response = AnswerOf<typeof electLeadersResponse>;
 const ElectionType = { PREFERRED: 0, UNCLEAN: 1 } as const;
@@ -30,17 +32,21 @@ async function handle(request: ValueOf<typeof electLeadersRequest>, call: NodeCa
     return allRefused(request, call, ErrorCode.INVALID_REQUEST, `Unknown election type ${electionType}`);
   }
   const kind = electionType === ElectionType.PREFERRED ? "preferred" : "unclean";
-  const asked = request.topicPartitions ??
-    [...store.image.topics()].map(({ name, partitions }) => ({ topic: name, partitions: partitions.keys() }));
-  const topics = asked.map(({ partitions, topic: name }) =>
-    ({ name, partitions: Array.from(partitions, (partitionIndex) => ({ partitionIndex })) }));
+  const { clock } = call.services;
+  const isAll = request.topicPartitions === null;
+  const needsElection = ({ leader, replicas }: PartitionImage): boolean =>
+    kind === "preferred" ? leader !== replicas[0] : leader < 0;
+  const asked = request.topicPartitions ?? await mapInTurns(clock, store.image.topics(), ({ name, partitions }) =>
+    ({ topic: name, partitions: [...partitions.keys()].filter((index) => needsElection(partitions[index]!)) }));
+  const topics = await mapInTurns(clock, asked, ({ partitions, topic: name }) =>
+    ({ name, partitions: partitions.map((partitionIndex) => ({ partitionIndex })) }));
   const elected = await changePartitions(call, topics, (part) => elect(store, part, kind));
-  const replicaElectionResults = topics.map(({ name: topic, partitions }, at) => {
+  const replicaElectionResults = await mapInTurns(clock, topics.entries(), ([at, { name: topic, partitions }]) => {
     const results = partitions.map(({ partitionIndex: partitionId }, index) =>
       ({ partitionId, ...elected[at]![index]! }));
-    const partitionResult = request.topicPartitions !== null
-      ? results
-      : results.filter(({ errorCode }) => errorCode !== ErrorCode.ELECTION_NOT_NEEDED);
+    const partitionResult = isAll
+      ? results.filter(({ errorCode }) => errorCode !== ErrorCode.ELECTION_NOT_NEEDED)
+      : results;
     return { topic, partitionResult };
   });
   return { replicaElectionResults };

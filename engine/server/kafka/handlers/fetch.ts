@@ -18,6 +18,8 @@
  *   waits for them, for at least remote.fetch.max.wait.ms.
  * - Sessions (KIP-227) from version 7: an incremental answer leaves out partitions without news. Topic
  *   ids instead of names from version 13.
+ * - Thousands of partitions are decoded and encoded in turns, and those of a session are also planned in turns.
+ *   A fetch that opens such a session is not parked.
  * - read_committed ends at the last stable offset and names aborted transactions.
  * - A leader epoch that is not this broker's is FENCED_LEADER_EPOCH or UNKNOWN_LEADER_EPOCH (KIP-320).
  * - From version 11 on a consumer may read from a follower, too. Where `replica.selector.class` says so, a
@@ -42,15 +44,24 @@ import { encodeInto } from "../../../core/wire/codec.ts";
 import type { InputOf, ValueOf } from "../../../core/wire/schema.ts";
 import type { Writer } from "../../../core/wire/writer.ts";
 import type { Rights } from "../../security/authorizer.ts";
-import { decodeBody, failCall } from "../call.ts";
+import { answerInTurns, decodeBody, failCall } from "../call.ts";
 import type { Call, Caller, Reply, ServedApi } from "../call.ts";
 import { checkLeaderEpoch, checkReplicaEpoch, currentLeaderOf, leadersOf, whyMissing } from "../cluster_view.ts";
 import type { NodeAnswer } from "../cluster_view.ts";
-import type { AskedPartition, FetchContext, FetchPartition } from "../fetch_session.ts";
-import { PRESSED_FETCH_PARTITIONS_MAX, TURN_MS_MAX } from "../../net/broker_limits.ts";
+import type { AskedPartition, FetchContext, FetchPartition, FetchSession, IsReadable } from "../fetch_session.ts";
+import {
+  DECODED_AT_ONCE_BYTES_MAX,
+  FETCHED_AT_ONCE_PARTITIONS_MAX,
+  PRESSED_FETCH_PARTITIONS_MAX,
+  TURN_MS_MAX,
+} from "../../net/broker_limits.ts";
 import { GatheredRecords } from "../gathered_records.ts";
 import { replicaInRack } from "../nearest_replica.ts";
 import { ACT_IN_CLUSTER, READ_TOPIC } from "../../security/needs.ts";
+import { FileHole } from "../../net/exchange.ts";
+import { finishInTurns, mapInTurns } from "../turns.ts";
+import { copyFrame } from "../../../core/wire/frame_splitter.ts";
+import { decodeInSteps } from "../../../core/wire/step_codec.ts";
 
 type Request = ValueOf<typeof fetchRequest>;
 type Response = InputOf<typeof fetchResponse>;
@@ -72,6 +83,8 @@ const WARMED_AT_ONCE = 4;
 const PARKED_PARTITION_BYTES = 1024;
 /** How late a consumer may see records while there is no memory to park its fetch. */
 const POLL_MS_MAX = 500;
+/** Partitions that are planned, or put into the response, between two looks at the clock. */
+const PARTITIONS_PER_STEP = 128;
 const NO_RECORDS = new Uint8Array(0);
 const NOWHERE_ELSE: readonly NodeAnswer[] = [];
 /** The last fetch on each connection of a follower. */
@@ -82,10 +95,51 @@ export const fetch: ServedApi = {
   isPipelined: true,
   serve(call, frame, bodyAt) {
     call.holdsBytes = false;
-    const request = decodeBody(fetchRequest, call, frame, bodyAt);
-    new FetchCall(call, request).begin();
+    const isAtOnce = frame.length <= DECODED_AT_ONCE_BYTES_MAX && call.caller.fetchHold === undefined;
+    if (isAtOnce) new FetchCall(call, decodeBody(fetchRequest, call, frame, bodyAt)).begin();
+    else beginInTurns(call, copyFrame(frame).bytes.subarray(bodyAt - frame.start));
   },
 };
+
+/** For a large request, and those behind it: they must reach their session in order. */
+function beginInTurns(call: Call, body: Uint8Array): void {
+  const { caller, services: { clock, sessions }, version } = call;
+  let [isHurried, isAbandoned] = [false, false];
+  call.onHurry = () => void (isHurried = true);
+  call.onAbandoned = () => void (isAbandoned = true);
+  const begin = async (): Promise<void> => {
+    const request = await finishInTurns(clock, decodeInSteps(fetchRequest, version, body, 0, body.length));
+    const isOfFollower = isFollower(call, replicaIdOf(call, request));
+    const steps = sessions.draft(request, version >= TOPIC_IDS_SINCE, isOfFollower, readableBy(call, isOfFollower));
+    const draft = await finishInTurns(clock, steps);
+    if (!isAbandoned) new FetchCall(call, isHurried ? { ...request, maxWaitMs: 0 } : request, draft).begin();
+  };
+  const hold: Promise<void> = (caller.fetchHold ?? Promise.resolve())
+    .then(begin)
+    .catch((error: unknown) => failCall(call, error))
+    .then(() => {
+      if (caller.fetchHold === hold) caller.fetchHold = undefined;
+    });
+  caller.fetchHold = hold;
+}
+
+function replicaIdOf({ version }: Call, request: Request): number {
+  return version >= REPLICA_STATE_SINCE ? request.replicaState.replicaId : request.replicaId;
+}
+
+function isFollower(call: Call, replicaId: number): boolean {
+  return replicaId >= 0 && call.services.access?.rightsOf(call).has(ACT_IN_CLUSTER) !== false;
+}
+
+function readableBy(call: Call, isOfFollower: boolean): IsReadable {
+  return ({ topic, topicId }) => {
+    // A follower may hear of a topic before this node does.
+    if (isOfFollower) return topic.length <= TOPIC_NAME_LENGTH_MAX;
+    const { access, store: { image } } = call.services;
+    const found = call.version >= TOPIC_IDS_SINCE ? image.topicById(topicId) : image.topic(topic);
+    return found !== undefined && access?.rightsOf(call).has(READ_TOPIC, found.name) !== false;
+  };
+}
 
 /** One partition of the answer: what was planned, or what is wrong. */
 interface Planned {
@@ -98,6 +152,21 @@ interface Planned {
   /** The broker to read from instead; null: this one. */
   readonly preferred: number | null;
 }
+
+/** What the partitions that are planned so far have taken of the response, and what they leave. */
+interface Budget {
+  bytes: number;
+  left: number;
+  partitionsLeft: number;
+}
+
+type TopicAnswers = { topic: string; topicId: typeof ZERO_UUID; partitions: PartitionAnswer[] }[];
+type RecordSource = Pick<GatheredRecords, "recordsOf">;
+
+/** For a response that is encoded in turns, because records in memory are valid for only one. */
+const FROM_FILES: RecordSource = {
+  recordsOf: (ranges, byteCount) => (byteCount === 0 ? NO_RECORDS : new FileHole(ranges, byteCount)),
+};
 
 class FetchCall implements Reply {
   readonly #call: Call;
@@ -131,22 +200,17 @@ class FetchCall implements Reply {
   #cold: PendingRead[] = [];
   #looks = 0;
 
-  constructor(call: Call, request: Request) {
+  constructor(call: Call, request: Request, draft?: FetchSession) {
     const { access, quotas, store, sessions } = call.services;
     this.#call = call;
     this.#rights = access === null ? null : access.rightsOf(call);
     this.#byId = call.version >= TOPIC_IDS_SINCE;
     const isV15 = call.version >= REPLICA_STATE_SINCE;
-    this.#replicaId = isV15 ? request.replicaState.replicaId : request.replicaId;
-    const isOfFollower = this.#replicaId >= 0 && this.#rights?.has(ACT_IN_CLUSTER) !== false;
+    this.#replicaId = replicaIdOf(call, request);
+    const isOfFollower = isFollower(call, this.#replicaId);
     this.#isOfFollower = isOfFollower;
     call.isOfConsumer = !isOfFollower;
-    this.#context = sessions.open(request, this.#byId, isOfFollower, ({ topic, topicId }) => {
-      // A follower may hear of a topic before this node does.
-      if (isOfFollower) return topic.length <= TOPIC_NAME_LENGTH_MAX;
-      const found = this.#byId ? store.image.topicById(topicId) : store.image.topic(topic);
-      return found !== undefined && this.#rights?.has(READ_TOPIC, found.name) !== false;
-    });
+    this.#context = sessions.open(request, this.#byId, isOfFollower, readableBy(call, isOfFollower), draft);
     this.#brokerEpoch = isV15 ? request.replicaState.replicaEpoch : -1;
     if (isOfFollower) hurryFetchBefore(call);
     this.#isNearReader = this.#replicaId < 0 && call.version >= NEAREST_REPLICA_SINCE;
@@ -203,6 +267,44 @@ class FetchCall implements Reply {
   }
 
   #start(): void {
+    if (this.#hasManyAwake) this.#planInTurns((isDue) => this.#onPlannedInTurns(isDue));
+    else this.#startAtOnce();
+  }
+
+  get #hasManyAwake(): boolean {
+    return (this.#context.session?.awakeCount ?? 0) > FETCHED_AT_ONCE_PARTITIONS_MAX;
+  }
+
+  #planInTurns(onPlanned: (isDue: boolean) => void): void {
+    let isDue = false;
+    const goOn = this.#unlessAbandoned(() => onPlanned(isDue));
+    const { isIncremental, partitions } = this.#context;
+    const [budget, planned] = [this.#newBudget(), [] as Planned[]];
+    this.#looked = null;
+    mapInTurns(this.#call.services.clock, chunksOf([...partitions]), (chunk) => {
+      // A later request may have forgotten some.
+      isDue = this.#plan(isIncremental ? chunk.filter(({ session }) => session !== null) : chunk, budget) || isDue;
+      planned.push(...this.#planned);
+    })
+      .then(() => {
+        this.#planned = planned;
+        goOn();
+      })
+      .catch((error: unknown) => failCall(this.#call, error));
+  }
+
+  /** A plan from earlier turns can be sent, but not parked on: its partitions may have moved since. */
+  #onPlannedInTurns(isDue: boolean): void {
+    if (this.#cold.length > 0) return this.#warm();
+    if (isDue && !(this.#isDownloading && this.#hasNothingToSay)) return this.#finish();
+    // Most of them rest by now, so planning again costs little.
+    if (this.#context.isIncremental) return this.#startAtOnce();
+    // A consumer that opens a session with every fetch must not spin.
+    if (!this.#isOfFollower && this.#maxWaitMs > 0) this.#call.caller.mute(Math.min(this.#maxWaitMs, POLL_MS_MAX));
+    this.#finish();
+  }
+
+  #startAtOnce(): void {
     const mayWait = this.#maxWaitMs > 0 && !this.#isHurried;
     const isDue = this.#context.errorCode !== ErrorCode.NONE || this.#plan();
     if (this.#cold.length > 0) this.#warm();
@@ -290,14 +392,17 @@ class FetchCall implements Reply {
     return !this.#isOfFollower && this.#call.services.memory.isResponseMemoryFull;
   }
 
-  /** Plans all partitions anew. True when the answer need not wait (A, B, C). */
-  #plan(): boolean {
+  #newBudget(): Budget {
+    const partitionsLeft = this.#isPressed ? PRESSED_FETCH_PARTITIONS_MAX : Infinity;
+    return { left: this.#maxBytes, bytes: 0, partitionsLeft };
+  }
+
+  /** Plans partitions anew, by default all. True when the answer need not wait (A, B, C). */
+  #plan(partitions: Iterable<FetchPartition> = this.#context.partitions, budget: Budget = this.#newBudget()): boolean {
     const planned: Planned[] = [];
-    let left = this.#maxBytes;
-    let bytes = 0;
+    let { bytes, left, partitionsLeft } = budget;
     let isDue = false;
-    let partitionsLeft = this.#isPressed ? PRESSED_FETCH_PARTITIONS_MAX : Infinity;
-    for (const fetched of this.#context.partitions) {
+    for (const fetched of partitions) {
       // Planned in the same way, if it is the first with records.
       const isKnown = bytes === 0 && this.#looked?.fetched === fetched;
       const coldBefore = this.#cold.length;
@@ -313,6 +418,9 @@ class FetchCall implements Reply {
       left = partitionsLeft > 0 ? Math.max(0, left - taken) : 0;
       if (isUrgent(one) || partitionsLeft === 0) isDue = true;
     }
+    budget.left = left;
+    budget.bytes = bytes;
+    budget.partitionsLeft = partitionsLeft;
     this.#planned = planned;
     if (this.#context.isIncremental) this.#letRest();
     // A session without partitions is none.
@@ -432,6 +540,10 @@ class FetchCall implements Reply {
   }
 
   #finishAnew(isFresh: boolean): void {
+    if (this.#hasManyAwake) {
+      this.#unpark();
+      return this.#planInTurns(() => this.#finish());
+    }
     if (!isFresh) this.#looked = null;
     this.#plan();
     this.#finish();
@@ -439,24 +551,37 @@ class FetchCall implements Reply {
 
   #finish(): void {
     this.#unpark();
-    this.#call.answer(this);
+    if (this.#planned.length <= FETCHED_AT_ONCE_PARTITIONS_MAX) return this.#call.answer(this);
+    this.#call.onHurry = null;
+    this.#answerInTurns(this.#call).catch((error: unknown) => failCall(this.#call, error));
+  }
+
+  async #answerInTurns(call: Call): Promise<void> {
+    if (this.#isThrottled(call)) return answerInTurns(call, fetchResponse, this.#throttledResponse(call));
+    const topics: TopicAnswers = [];
+    await mapInTurns(call.services.clock, chunksOf(this.#planned), (some) => this.#addTopics(topics, some, FROM_FILES));
+    return answerInTurns(call, fetchResponse, this.#response(call, topics));
   }
 
   writeBody(writer: Writer, call: Call): void {
+    if (this.#isThrottled(call)) return encodeInto(writer, fetchResponse, call.version, this.#throttledResponse(call));
+    const topics: TopicAnswers = [];
+    this.#addTopics(topics, this.#planned, new GatheredRecords(this.#isPressed ? NO_RECORDS : call.services.scratch));
+    encodeInto(writer, fetchResponse, call.version, this.#response(call, topics));
+  }
+
+  /** The client asks for the same again, after its wait; a session that it does not know yet begins anew. */
+  #throttledResponse(call: Call): Response {
     const { errorCode, isIncremental, sessionId } = this.#context;
-    if (this.#isThrottled(call)) {
-      // The client asks for the same again, after its wait; a session that it does not know yet begins anew.
-      const told = isIncremental ? sessionId : 0;
-      const nothing = { throttleTimeMs: call.throttleMs, errorCode, sessionId: told, responses: [] };
-      encodeInto(writer, fetchResponse, call.version, nothing);
-      return;
-    }
-    const responses = this.#answerTopics();
+    return { throttleTimeMs: call.throttleMs, errorCode, sessionId: isIncremental ? sessionId : 0, responses: [] };
+  }
+
+  #response(call: Call, responses: readonly TopicAnswer[]): Response {
+    const { errorCode, sessionId } = this.#context;
     const isHinted = call.version >= LEADER_ENDPOINTS_SINCE && this.#planned.some(isMisled);
-    const nodeEndpoints = isHinted ? leadersOf(call, this.#leaders()) : NOWHERE_ELSE;
+    const nodeEndpoints = isHinted ? leadersOf(call, leadersIn(responses)) : NOWHERE_ELSE;
     const offersStream = this.#isOfFollower && call.services.store.config.flag("replica.stream.enable");
-    const value = { throttleTimeMs: call.throttleMs, errorCode, sessionId, responses, nodeEndpoints, offersStream };
-    encodeInto(writer, fetchResponse, call.version, value);
+    return { throttleTimeMs: call.throttleMs, errorCode, sessionId, responses, nodeEndpoints, offersStream };
   }
 
   /** Whether its records are for later. */
@@ -476,16 +601,9 @@ class FetchCall implements Reply {
     return currentLeaderOf(this.#call.services, this.#byId ? image.topicById(topicId) : image.topic(name), index);
   }
 
-  #leaders(): ReadonlySet<number> {
-    const misled = this.#planned.filter(isMisled);
-    return new Set(misled.map(({ fetched }) => this.#leaderOf(fetched)?.leaderId ?? -1));
-  }
-
-  #answerTopics(): TopicAnswer[] {
+  #addTopics(topics: TopicAnswers, some: readonly Planned[], gathered: RecordSource): void {
     const { session, isIncremental } = this.#context;
-    const topics: { topic: string; topicId: typeof ZERO_UUID; partitions: PartitionAnswer[] }[] = [];
-    const gathered = new GatheredRecords(this.#isPressed ? NO_RECORDS : this.#call.services.scratch);
-    for (const planned of this.#planned) {
+    for (const planned of some) {
       const { fetched } = planned;
       if (isIncremental && !hasNews(planned)) continue;
       if (session !== null) {
@@ -500,10 +618,9 @@ class FetchCall implements Reply {
       if (!isSame) topics.push({ topic, topicId, partitions });
       partitions.push(this.#answerPartition(planned, gathered));
     }
-    return topics;
   }
 
-  #answerPartition(planned: Planned, gathered: GatheredRecords): PartitionAnswer {
+  #answerPartition(planned: Planned, gathered: RecordSource): PartitionAnswer {
     const { plan, diverging, errorCode, fetched, partition, preferred } = planned;
     const { replicationThrottle, store } = this.#call.services;
     if (this.#replicaId < 0) {
@@ -527,6 +644,18 @@ class FetchCall implements Reply {
     if (currentLeader === undefined && diverging === null) return answer;
     return { ...answer, currentLeader, divergingEpoch: diverging ?? undefined, mustStartOver: planned.mustStartOver };
   }
+}
+
+function leadersIn(responses: readonly TopicAnswer[]): ReadonlySet<number> {
+  const leaders = new Set<number>();
+  for (const { partitions } of responses) {
+    for (const { currentLeader } of partitions) leaders.add(currentLeader?.leaderId ?? -1);
+  }
+  return leaders;
+}
+
+function* chunksOf<Item>(items: readonly Item[]): Generator<Item[], void, undefined> {
+  for (let at = 0; at < items.length; at += PARTITIONS_PER_STEP) yield items.slice(at, at + PARTITIONS_PER_STEP);
 }
 
 function hurryFetchBefore(call: Call): void {

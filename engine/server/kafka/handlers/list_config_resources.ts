@@ -13,7 +13,9 @@ import { findApi } from "../../../core/wire/apis.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
 import { servedApi } from "../call.ts";
 import type { AnswerOf, Call } from "../call.ts";
-import { sortedTopics } from "../cluster_view.ts";
+import { compareText, sortSteps } from "../sort_steps.ts";
+import { topicNamesInOrder } from "../topic_order.ts";
+import { finishInTurns, mapInTurns } from "../turns.ts";
 
 const { BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC } = ConfigResourceType;
 /** In the order of the answer. */
@@ -27,29 +29,34 @@ export const listConfigResources = servedApi(
   handle,
 );
 
-function handle(
+async function handle(
   request: ValueOf<typeof listConfigResourcesRequest>,
   call: Call,
-): AnswerOf<typeof listConfigResourcesResponse> {
+): Promise<AnswerOf<typeof listConfigResourcesResponse>> {
   const supported = call.version >= TYPES_SINCE_VERSION ? ALL_TYPES : [CLIENT_METRICS];
   const asked = request.resourceTypes.length === 0 ? supported : request.resourceTypes;
   if (!asked.every((type) => supported.includes(type))) {
     return { errorCode: ErrorCode.UNSUPPORTED_VERSION, configResources: [] };
   }
-  const configResources = ALL_TYPES.filter((type) => asked.includes(type)).flatMap((resourceType) =>
-    namesOf(call, resourceType).map((resourceName) => ({ resourceName, resourceType })));
+  const configResources: { resourceName: string; resourceType: number }[] = [];
+  for (const resourceType of ALL_TYPES.filter((type) => asked.includes(type))) {
+    for (const resourceName of await namesOf(call, resourceType)) configResources.push({ resourceName, resourceType });
+  }
   return { errorCode: ErrorCode.NONE, configResources };
 }
 
-function namesOf({ services }: Call, type: number): string[] {
+async function namesOf({ services }: Call, type: number): Promise<readonly string[]> {
+  const { clock, store } = services;
   switch (type) {
-    case TOPIC: return sortedTopics(services).map(({ name }) => name);
+    case TOPIC: return topicNamesInOrder(services, store.image);
     case BROKER:
-    case BROKER_LOGGER: return [String(services.store.nodeId)];
+    case BROKER_LOGGER: return [String(store.nodeId)];
     default: {
-      const all = [...services.store.image.configResources()];
-      const resources = all.filter((resource) => resource.type === type);
-      return resources.map(({ name }) => name).sort();
+      const names: string[] = [];
+      await mapInTurns(clock, store.image.configResources(), (resource) => {
+        if (resource.type === type) names.push(resource.name);
+      });
+      return finishInTurns(clock, sortSteps(names, compareText));
     }
   }
 }

@@ -23,15 +23,15 @@ import { ensureTopicFor } from "../automatic_topics.ts";
 import { servedApi } from "../call.ts";
 import type { AnswerOf, Call } from "../call.ts";
 import type { NodeAnswer } from "../cluster_view.ts";
-import { once } from "../turns.ts";
+import { mapInTurns, onceInTurns } from "../turns.ts";
 import {
   CLUSTER_OPERATIONS,
   OPERATIONS_NOT_ASKED,
   TOPIC_OPERATIONS,
   describePartition,
   nodesInService,
-  sortedTopics,
 } from "../cluster_view.ts";
+import { topicNamesInOrder } from "../topic_order.ts";
 
 type Request = ValueOf<typeof metadataRequest>;
 type Response = AnswerOf<typeof metadataResponse>;
@@ -49,18 +49,35 @@ export const metadata = servedApi(
   handle,
 );
 
-function handle(request: Request, call: Call): Response | Promise<Response> {
-  const response = describe(request, call);
+async function handle(request: Request, call: Call): Promise<Response> {
+  const { clock, store } = call.services;
+  const { topics } = request;
+  const isAll = topics === null || (topics.length === 0 && call.version === 0);
+  const keyOf = ({ name, topicId }: Wanted): string | null => (topicId === ZERO_UUID ? name : topicId);
+  const wanted = isAll ? null : await onceInTurns(clock, topics, keyOf);
+  const missing = wanted === null ? [] : await topicsToCreate(request, wanted, call);
+  if (missing.length > 0) return createThenRespond(request, wanted!, missing, call);
+  const response = await describe(request, wanted, call);
+  const outcome = store.peers === null ? null : outcomeOfLosses(request, response, call);
+  return outcome?.then(() => describe(request, wanted, call)) ?? response;
+}
+
+/** Null: no leader in the response is about to be replaced. */
+function outcomeOfLosses(request: Request, response: Response, call: Call): Promise<unknown> | null {
   const { nodeId, peers } = call.services.store;
-  if (peers === null || response instanceof Promise) return response;
-  const { lostLeaders } = peers;
+  const { lostLeaders } = peers!;
   const isNamed = request.topics !== null;
-  if (lostLeaders.isEmpty && !isNamed) return response;
-  const followed = response.topics.flatMap(({ partitions }) => partitions)
-    .filter(({ leaderId }) => leaderId >= 0 && leaderId !== nodeId);
-  const mayBeNews = isNamed && followed.some(({ replicaNodes }) => replicaNodes.includes(nodeId));
-  const outcome = lostLeaders.outcomeOf(new Set(followed.map(({ leaderId }) => leaderId)), mayBeNews);
-  return outcome?.then(() => describe(request, call)) ?? response;
+  if (lostLeaders.isEmpty && !isNamed) return null;
+  const leaders = new Set<number>();
+  let mayBeNews = false;
+  for (const { partitions } of response.topics) {
+    for (const { leaderId, replicaNodes } of partitions) {
+      if (leaderId < 0 || leaderId === nodeId) continue;
+      leaders.add(leaderId);
+      mayBeNews ||= isNamed && replicaNodes.includes(nodeId);
+    }
+  }
+  return lostLeaders.outcomeOf(leaders, mayBeNews);
 }
 
 /**
@@ -73,16 +90,13 @@ function brokersFor(request: Request, call: Call): NodeAnswer[] {
     id === nodeId || !image.brokers.get(id)!.fenced || peers.lostLeaders.isStillListed(id));
 }
 
-function describe(request: Request, call: Call): Response | Promise<Response> {
-  const { topics } = request;
-  if (topics === null || (topics.length === 0 && call.version === 0)) {
-    const all = sortedTopics(call.services).map((topic) => describeTopic(topic, request, call));
-    return respond(request, call, all);
-  }
-  const wanted = once(topics, ({ name, topicId }) => topicId === ZERO_UUID ? name : topicId);
-  const missing = topicsToCreate(request, wanted, call);
-  if (missing.length === 0) return respond(request, call, describeWanted(request, wanted, call));
-  return createThenRespond(request, wanted, missing, call);
+/** `wanted` null: all topics, by name as in Kafka's responses. */
+async function describe(request: Request, wanted: readonly Wanted[] | null, call: Call): Promise<Response> {
+  if (wanted !== null) return respond(request, call, await describeWanted(request, wanted, call));
+  const { clock, store: { image } } = call.services;
+  const names = await topicNamesInOrder(call.services, image);
+  const topics = await mapInTurns(clock, names, (name) => describeTopic(image.topic(name)!, request, call));
+  return respond(request, call, topics);
 }
 
 async function createThenRespond(
@@ -96,19 +110,19 @@ async function createThenRespond(
   results.forEach(({ errorCode }, index) => {
     if (errorCode !== ErrorCode.NONE) refused.set(missing[index]!, errorCode);
   });
-  return respond(request, call, describeWanted(request, topics, call, refused));
+  return respond(request, call, await describeWanted(request, topics, call, refused));
 }
 
-function topicsToCreate(request: Request, topics: readonly Wanted[], call: Call): string[] {
-  const { deletedTopics, store } = call.services;
+async function topicsToCreate(request: Request, topics: readonly Wanted[], call: Call): Promise<string[]> {
+  const { clock, deletedTopics, store } = call.services;
   const isAllowed = call.version < CREATION_IS_A_CHOICE_SINCE || request.allowAutoTopicCreation;
   if (!isAllowed || !store.config.flag("auto.create.topics.enable")) return [];
   const missing = new Set<string>();
-  for (const { name, topicId } of topics) {
-    if (name === null || topicId !== ZERO_UUID || store.image.topic(name) !== undefined) continue;
+  await mapInTurns(clock, topics, ({ name, topicId }) => {
+    if (missing.size === CREATED_TOPICS_MAX) return;
+    if (name === null || topicId !== ZERO_UUID || store.image.topic(name) !== undefined) return;
     if (topicNameInvalidReason(name) === null && !deletedTopics.hides(name, call)) missing.add(name);
-    if (missing.size === CREATED_TOPICS_MAX) break;
-  }
+  });
   return [...missing];
 }
 
@@ -117,9 +131,9 @@ function describeWanted(
   topics: readonly Wanted[],
   call: Call,
   refused?: ReadonlyMap<string, ErrorCode>,
-): Response["topics"] {
+): Promise<Response["topics"]> {
   const { image } = call.services.store;
-  return topics.map(({ name, topicId }) => {
+  return mapInTurns(call.services.clock, topics, ({ name, topicId }) => {
     const isById = name === null || topicId !== ZERO_UUID;
     if (isById && call.version < TOPIC_IDS_ASKED_SINCE) {
       return failedTopic(ErrorCode.INVALID_REQUEST, name ?? "", topicId);

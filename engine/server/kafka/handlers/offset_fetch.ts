@@ -21,7 +21,7 @@ import { findApi } from "../../../core/wire/apis.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
 import { servedApi } from "../call.ts";
 import type { AnswerOf, Call } from "../call.ts";
-import { everythingOnce, forGroups, once } from "../turns.ts";
+import { everythingOnce, forGroups, mapInTurns, once } from "../turns.ts";
 
 type Request = ValueOf<typeof offsetFetchRequest>;
 type Response = AnswerOf<typeof offsetFetchResponse>;
@@ -57,7 +57,7 @@ async function handle(request: Request, call: Call): Promise<Response> {
   if (call.version < MANY_GROUPS_SINCE) return answerOne(request, call);
   const groups = await forGroups(call.services.clock, everythingOnce(request.groups), async (asked) => {
     const { errorCode, topics } = await fetchGroup(asked, request.requireStable, call);
-    return { groupId: asked.groupId, errorCode, topics: topics.map(written) };
+    return { groupId: asked.groupId, errorCode, topics: await mapInTurns(call.services.clock, topics, written) };
   });
   return { groups };
 }
@@ -68,7 +68,7 @@ async function answerOne(request: Request, call: Call): Promise<Response> {
   const answer = await fetchGroup(asked, request.requireStable, call);
   const { errorCode } = answer;
   if (errorCode === ErrorCode.NONE || call.version >= GROUP_ERROR_SINCE) {
-    return { errorCode, topics: answer.topics.map(written) };
+    return { errorCode, topics: await mapInTurns(call.services.clock, answer.topics, written) };
   }
   return { topics: (topics ?? []).map((topic) => written(refused(topic, errorCode))) };
 }
@@ -80,12 +80,12 @@ async function fetchGroup(asked: AskedGroup, requireStable: boolean, call: Call)
   const seen = new Map<string, Set<number>>();
   const topics: TopicToFetch[] = [];
   const unknown: FetchedTopic[] = [];
-  for (const { name, partitionIndexes: indexes, topicId } of asked.topics ?? []) {
+  await mapInTurns(call.services.clock, asked.topics ?? [], ({ name, partitionIndexes: indexes, topicId }) => {
     const partitionIndexes = unseen(indexes, byId ? topicId : name, seen);
     const known = byId ? store.image.topicById(topicId)?.name : name;
     if (known !== undefined) topics.push({ name: known, id: topicId, partitions: partitionIndexes });
     else unknown.push(refused({ name, topicId, partitionIndexes }, ErrorCode.UNKNOWN_TOPIC_ID));
-  }
+  });
   const fetch: OffsetFetch = {
     groupId,
     memberId,

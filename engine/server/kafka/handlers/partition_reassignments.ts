@@ -16,6 +16,8 @@ import {
 import { findApi } from "../../../core/wire/apis.ts";
 import { sharedApi } from "../call.ts";
 import { changePartitions } from "../partition_parts.ts";
+import type { PartitionImage } from "../../../cluster/metadata/image.ts";
+import { mapInTurns } from "../turns.ts";
 
 export const alterPartitionReassignments = sharedApi(
   findApi(alterPartitionReassignmentsRequest.apiKey),
@@ -25,7 +27,7 @@ export const alterPartitionReassignments = sharedApi(
     const { store } = call.services;
     const changed = await changePartitions(call, topics, (part) =>
       reassignPartitions(store, part, allowReplicationFactorChange));
-    const responses = topics.map(({ name, partitions }, at) => ({
+    const responses = await mapInTurns(call.services.clock, topics.entries(), ([at, { name, partitions }]) => ({
       name,
       partitions: partitions.map(({ partitionIndex }, index) =>
         ({ partitionIndex, ...changed[at]![index]! })),
@@ -38,21 +40,20 @@ export const listPartitionReassignments = sharedApi(
   findApi(listPartitionReassignmentsRequest.apiKey),
   listPartitionReassignmentsRequest,
   listPartitionReassignmentsResponse,
-  ({ topics: asked }, call) => {
-    const { image } = call.services.store;
-    const wanted = asked ??
-      [...image.topics()].map(({ name, partitions }) => ({ name, partitionIndexes: [...partitions.keys()] }));
-    const topics = wanted.map(({ name, partitionIndexes }) => ({
-      name,
-      partitions: partitionIndexes.flatMap((partitionIndex) => {
-        const partition = image.topic(name)?.partitions[partitionIndex];
-        return partition === undefined || !isReassigning(partition) ? [] : [{ partitionIndex, ...partition }];
-      }),
-    }));
-    return {
-      errorCode: ErrorCode.NONE,
-      errorMessage: null,
-      topics: topics.filter(({ partitions }) => partitions.length > 0),
+  async ({ topics: asked }, call) => {
+    const { clock, store: { image } } = call.services;
+    const topics: { name: string; partitions: (PartitionImage & { partitionIndex: number })[] }[] = [];
+    const add = (name: string, all: readonly PartitionImage[], indexes: Iterable<number>): void => {
+      const moving = [...indexes].filter((index) => all[index] !== undefined && isReassigning(all[index]));
+      const partitions = moving.map((partitionIndex) => ({ partitionIndex, ...all[partitionIndex]! }));
+      if (partitions.length > 0) topics.push({ name, partitions });
     };
+    if (asked === null) {
+      await mapInTurns(clock, image.topics(), ({ name, partitions }) => add(name, partitions, partitions.keys()));
+    } else {
+      await mapInTurns(clock, asked, ({ name, partitionIndexes }) =>
+        add(name, image.topic(name)?.partitions ?? [], partitionIndexes));
+    }
+    return { errorCode: ErrorCode.NONE, errorMessage: null, topics };
   },
 );

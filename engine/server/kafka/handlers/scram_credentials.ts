@@ -14,15 +14,16 @@ import {
 } from "../../../core/wire/api/51_alter_user_scram_credentials.ts";
 import { findApi } from "../../../core/wire/apis.ts";
 import { sharedApi } from "../call.ts";
+import { finishInTurns } from "../turns.ts";
 
 export const describeUserScramCredentials = sharedApi(
   findApi(describeUserScramCredentialsRequest.apiKey),
   describeUserScramCredentialsRequest,
   describeUserScramCredentialsResponse,
-  ({ users }, call) => ({
+  async ({ users }, call) => ({
     errorCode: ErrorCode.NONE,
     errorMessage: "",
-    results: describeScramUsers(call.services.store.image, users),
+    results: await finishInTurns(call.services.clock, describeScramUsers(call.services.store.image, users)),
   }),
 );
 
