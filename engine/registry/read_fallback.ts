@@ -12,7 +12,7 @@ import { topicProblem } from "./schemas_topic.ts";
 
 export interface FallbackParts extends Omit<CopyParts, "partition" | "clusterId"> {
   readonly store: Store;
-  readonly permissionsOf: (caller: RegistryCaller | null) => Permissions;
+  readonly permissionsOf: (caller: RegistryCaller | null) => Promise<Permissions>;
   /** This node leads, and has committed all that earlier leaders wrote. */
   readonly isLeading: () => boolean;
 }
@@ -72,6 +72,7 @@ export class ReadFallback {
     seenOffset: number,
   ): Promise<RegistryResponse> {
     const { isLeading, lifetime, permissionsOf, store } = this.#parts;
+    const permissions = await permissionsOf(caller);
     const placed = store.image.topic(SCHEMAS_TOPIC)?.partitions[0];
     if (placed?.replicas.includes(store.nodeId) !== true || topicProblem(store) !== null) needsLeader();
     const partition = store.partitions.find(SCHEMAS_TOPIC, 0) ?? needsLeader();
@@ -81,7 +82,7 @@ export class ReadFallback {
     this.#keepCopy = lifetime.after(UNUSED_COPY_MS, () => (this.#copy = null));
     const isInSync = placed.isr.includes(store.nodeId) && partition.log.stableOffset >= seenOffset;
     const standing: Standing = !isInSync ? "behind" : isLeading() ? "leading" : "in sync";
-    return this.#copy.respond(request, permissionsOf(caller), standing);
+    return this.#copy.respond(request, permissions, standing);
   }
 
   /** The topic was created anew or taken over. */

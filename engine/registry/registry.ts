@@ -163,6 +163,7 @@ export class Registry implements RegistryService {
   }
 
   async respondAsLeader(request: RegistryRequest, caller: RegistryCaller | null): Promise<RegistryResponse> {
+    const permissions = await this.#permissionsOf(caller);
     this.#leader();
     const shard = this.#shards.get(await this.#coordinator.shardFor(KEY))!;
     if (!shard.isCurrent) {
@@ -170,7 +171,7 @@ export class Registry implements RegistryService {
       throw new KafkaError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, `${SCHEMAS_TOPIC} is being loaded again`);
     }
     const { leaderEpoch } = shard;
-    const response = await shard.respond(request, this.#permissionsOf(caller)).catch(unlessRepeatable(request));
+    const response = await shard.respond(request, permissions).catch(unlessRepeatable(request));
     // A deserializer gives up on an unknown id, so a leader that was replaced must not report one.
     if (response.status === 404 && /^\/+schemas\/(gu)?ids\//.test(request.path))
       await confirmLeader(this.#parts.store, this.#lifetime, leaderEpoch);
@@ -188,7 +189,8 @@ export class Registry implements RegistryService {
     return this.#fallback.respondAsReplica(request, caller, seenOffset);
   }
 
-  #permissionsOf(caller: RegistryCaller | null): Permissions {
+  async #permissionsOf(caller: RegistryCaller | null): Promise<Permissions> {
+    if (caller !== null) await this.#authorizer?.catchUp(this.#parts.clock);
     return new Permissions((caller && this.#authorizer?.rightsOf(caller.principal, caller.host)) ?? null);
   }
 

@@ -6,7 +6,7 @@ import type { StoredVersion } from "../state/registry_state.ts";
 import { RawBody, flag, pageOf } from "./call.ts";
 import type { ApiCall } from "./call.ts";
 import { schemaResponse, textFor, versionResponse } from "./responses.ts";
-import { visibleSubjects } from "./routes_subjects.ts";
+import { visitSubjects } from "./routes_subjects.ts";
 import { uuidText } from "../formats/text_forms.ts";
 import { bySubject } from "../state/candidate.ts";
 import { rulesOf } from "../state/contracts.ts";
@@ -65,16 +65,16 @@ export function getNamesOfId(call: ApiCall, versions = withId(call)): IdNames {
   }
 }
 
-export function listSchemas(call: ApiCall): object[] {
+export async function listSchemas(call: ApiCall): Promise<object[]> {
   const [withDeleted, onlyLatest] = [flag(call, "deleted"), flag(call, "latestOnly")];
-  const all = visibleSubjects(call).flatMap((subject) =>
-    call.state.versions(subject, withDeleted).slice(onlyLatest ? -1 : 0),
-  );
   const ruleType = call.query.get("ruleType") ?? "";
-  const page = pageOf(
-    call,
-    all.filter((stored) => ruleType === "" || rulesOf(stored).some((rule) => rule["type"] === ruleType)),
-  );
+  const all: StoredVersion[] = [];
+  await visitSubjects(call, (subject) => {
+    for (const stored of call.state.versions(subject, withDeleted).slice(onlyLatest ? -1 : 0)) {
+      if (ruleType === "" || rulesOf(stored).some((rule) => rule["type"] === ruleType)) all.push(stored);
+    }
+  });
+  const page = pageOf(call, all);
   if (page.reduce((sum, { text }) => sum + text.length, 0) > LISTED_TEXT_MAX) {
     throw new RegistryError(
       RegistryCode.UNPROCESSABLE,

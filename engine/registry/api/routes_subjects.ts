@@ -11,18 +11,37 @@ import type { ApiCall } from "./call.ts";
 import { textFor, versionResponse } from "./responses.ts";
 import { validSchemaOf } from "../state/candidate.ts";
 import { propertiesOf } from "../state/contracts.ts";
+import { compareText, sortSteps } from "../../server/kafka/sort_steps.ts";
 
 /** The subjects that match `subjectPrefix` and that the user may see, including soft-deleted ones, in order. */
-export function visibleSubjects({ permissions, query, state }: ApiCall): string[] {
+const SUBJECTS_PER_STEP = 256;
+
+/** Calls `visit` for each subject that the user may see, in order. Other requests run in between. */
+export async function visitSubjects(call: ApiCall, visit: (subject: string) => void): Promise<void> {
+  const { paced, permissions, query, state } = call;
   const prefix = (query.get("subjectPrefix") ?? "").replace(/^:[*.]:/, "");
-  return [...state.subjects()].filter((each) => each.startsWith(prefix) && permissions.may("Describe", each)).sort();
+  const matching = [...state.subjects()].filter((each) => each.startsWith(prefix));
+  const steps = sortSteps(matching, compareText);
+  let step = steps.next();
+  while (step.done !== true) step = await paced(() => steps.next());
+  const sorted = step.value;
+  for (let at = 0; at < sorted.length; at += SUBJECTS_PER_STEP) {
+    await paced(() => {
+      for (const subject of sorted.slice(at, at + SUBJECTS_PER_STEP)) {
+        if (state.latest(subject, true) !== undefined && permissions.may("Describe", subject)) visit(subject);
+      }
+    });
+  }
 }
 
-export function listSubjects(call: ApiCall): string[] {
+export async function listSubjects(call: ApiCall): Promise<string[]> {
   const [withDeleted, onlyDeleted] = [flag(call, "deleted"), flag(call, "deletedOnly")];
-  const isListed = (subject: string): boolean =>
-    call.state.latest(subject, false) === undefined ? withDeleted || onlyDeleted : !onlyDeleted;
-  return pageOf(call, visibleSubjects(call).filter(isListed));
+  const listed: string[] = [];
+  await visitSubjects(call, (subject) => {
+    if (call.state.latest(subject, false) === undefined ? withDeleted || onlyDeleted : !onlyDeleted)
+      listed.push(subject);
+  });
+  return pageOf(call, listed);
 }
 
 export function listVersions(call: ApiCall): number[] {

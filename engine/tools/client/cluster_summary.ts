@@ -58,9 +58,18 @@ export function summaryOf({ brokers, clusterId, partitions, quorum }: State) {
   const ids = [...new Set([...brokers, ...voters].map(({ id }) => id))].sort((one, other) => one - other);
   // Otherwise the addresses tell the machines.
   const showsMachines = brokers.some(({ firstId, host, machine }) => firstId !== undefined || machine !== host);
+  const counts = new Map(ids.map((id) => [id, { leads: 0, replicas: 0, inSync: 0 }]));
+  for (const { isr, leader, replicas } of partitions) {
+    if (counts.has(leader)) counts.get(leader)!.leads++;
+    for (const id of replicas) {
+      const count = counts.get(id);
+      if (count === undefined) continue;
+      count.replicas++;
+      if (isr.includes(id)) count.inSync++;
+    }
+  }
   const nodes = ids.map((id) => {
     const broker = brokers.find((each) => each.id === id);
-    const replicas = partitions.filter((partition) => partition.replicas.includes(id));
     return {
       id,
       address: broker?.address ?? null,
@@ -68,9 +77,7 @@ export function summaryOf({ brokers, clusterId, partitions, quorum }: State) {
       isInService: broker?.isInService ?? null,
       ...(broker?.isDrained === true && { isDrained: true }),
       controller: roleOf(id, quorum),
-      leads: partitions.filter(({ leader }) => leader === id).length,
-      replicas: replicas.length,
-      inSync: replicas.filter(({ isr }) => isr.includes(id)).length,
+      ...counts.get(id)!,
     };
   });
   return { clusterId, nodes };

@@ -37,13 +37,19 @@ export class HostSharing {
 
   /** Some of these share a host, and another host could take one. */
   hasRoomFor(ids: readonly number[]): boolean {
-    if (this.largestGroup(ids).length < 2) return false;
+    if (!this.#mayShare(ids) || this.largestGroup(ids).length < 2) return false;
     return this.#openHosts.some((host) => ids.every((id) => this.#hosts.get(id) !== host));
   }
 
   /** Some of these share a host, whose loss leaves fewer than `needed`. */
   isFragile(ids: readonly number[], needed: number): boolean {
-    const lost = this.largestGroup(ids).length;
+    const lost = this.#mayShare(ids) ? this.largestGroup(ids).length : 0;
     return lost > 1 && ids.length - lost < needed;
+  }
+
+  /** Spares nearly all partitions of a large cluster the allocations of `largestGroup`. */
+  #mayShare(ids: readonly number[]): boolean {
+    if (this.hostCount === this.#hosts.size) return false;
+    return ids.some((id, at) => ids.findIndex((other) => this.#hosts.get(other) === this.#hosts.get(id)) < at);
   }
 }

@@ -16,6 +16,8 @@ import { pageOf } from "./listing.ts";
 import { Refusal } from "./refusal.ts";
 import { requirePermission } from "./request_context.ts";
 import type { RequestContext } from "./request_context.ts";
+import { compareText, sortSteps } from "../../server/kafka/sort_steps.ts";
+import { finishInTurns, mapInTurns } from "../../server/kafka/turns.ts";
 
 export async function listAcls(context: RequestContext, query: ApiRequest<"acls">): Promise<ApiResponse<"acls">> {
   requirePermission(context, DESCRIBE_CLUSTER);
@@ -30,7 +32,7 @@ export async function listAcls(context: RequestContext, query: ApiRequest<"acls"
     const isWanted = [row.type, ""].includes(query.type) && words.every((word) => text.toLowerCase().includes(word));
     if (isWanted) rows.set(text, row);
   }
-  const page = pageOf([...rows.keys()].sort(), query.skip);
+  const page = pageOf(await finishInTurns(context.clock, sortSteps([...rows.keys()], compareText)), query.skip);
   return { ...page, rows: page.rows.map((text) => rows.get(text)!), hasAuthorizer: true };
 }
 
@@ -99,5 +101,8 @@ async function describeAcls({ broker, cluster }: RequestContext, resourceTypeFil
     },
   );
   refuseError(errorCode, "ACLs", errorMessage);
-  return resources.flatMap(({ acls, ...resource }) => acls.map((acl) => ({ ...resource, ...acl })));
+  const lists = await mapInTurns(broker.clock, resources, ({ acls, ...resource }) =>
+    acls.map((acl) => ({ ...resource, ...acl })),
+  );
+  return lists.flat();
 }

@@ -13,6 +13,8 @@ import { brokersOf } from "./nodes.ts";
 import { Refusal } from "./refusal.ts";
 import { requirePermission, may, unheard } from "./request_context.ts";
 import type { RequestContext } from "./request_context.ts";
+import { compareText, sortSteps } from "../../server/kafka/sort_steps.ts";
+import { finishInTurns, mapInTurns } from "../../server/kafka/turns.ts";
 
 const GROUPS_AT_ONCE = 10;
 const TTL_MS_PER_GROUP = 20;
@@ -29,15 +31,22 @@ export async function findGroups(context: RequestContext, query: ApiRequest<"gro
   );
   const { sort, topic } = query;
   const wanted = query.filter.toLowerCase();
-  const all = lists
-    .flatMap((list) => list ?? [])
-    .filter(({ groupId }) => groupId.toLowerCase().includes(wanted) && may(context, DESCRIBE_GROUP, groupId))
-    .sort((one, other) => (one.groupId < other.groupId ? -1 : 1));
+  const shown: ListedGroup[] = [];
+  await mapInTurns(
+    clock,
+    lists.flatMap((list) => list ?? []),
+    (group) => {
+      const { groupId } = group;
+      if (groupId.toLowerCase().includes(wanted) && may(context, DESCRIBE_GROUP, groupId)) shown.push(group);
+    },
+  );
+  const byId = (one: ListedGroup, other: ListedGroup): number => compareText(one.groupId, other.groupId);
+  const all = await finishInTurns(clock, sortSteps(shown, byId));
   if (sort !== "name" || topic !== null) await measure(context, all);
   const of = ({ groupId }: ListedGroup) => figures.last(context, groupId)!.value;
   const reading = all.filter((group) => topic === null || of(group).topics.includes(topic));
   const figureOf = (group: ListedGroup) => (sort === "lag" ? of(group).lag : of(group).members);
-  const page = pageOf(sorted(reading, query, figureOf), query.skip);
+  const page = pageOf(await sorted(clock, reading, query, figureOf), query.skip);
   await measure(context, page.rows);
   const rows = page.rows.map((group) => ({
     name: group.groupId,

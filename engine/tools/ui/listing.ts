@@ -1,6 +1,9 @@
 import type { Cluster } from "../../cluster/client/cluster.ts";
 import type { ListQuery, Listed } from "./browser/api.ts";
 import type { RequestContext } from "./request_context.ts";
+import type { Clock } from "../../io/clock.ts";
+import { sortSteps } from "../../server/kafka/sort_steps.ts";
+import { finishInTurns, mapInTurns } from "../../server/kafka/turns.ts";
 
 export const ROWS_MAX = 50;
 const FRESH_MS = 700;
@@ -12,17 +15,19 @@ export function pageOf<Row>(all: readonly Row[], wanted: number): Listed<Row> {
 }
 
 /** `rows` must be sorted by name. Unknown values sort last. */
-export function sorted<Row>(
+export async function sorted<Row>(
+  clock: Clock,
   rows: readonly Row[],
   { descending, sort }: ListQuery,
   figureOf: (row: Row) => number | null,
-): readonly Row[] {
+): Promise<readonly Row[]> {
   if (sort === "name") return descending ? rows.toReversed() : rows;
-  const keyed = rows.map((row) => {
+  const keyed = await mapInTurns(clock, rows, (row) => {
     const figure = figureOf(row);
     return { row, key: figure === null ? Number.MAX_VALUE : descending ? -figure : figure };
   });
-  return keyed.sort((one, other) => one.key - other.key).map(({ row }) => row);
+  const steps = sortSteps(keyed, (one, other) => one.key - other.key);
+  return (await finishInTurns(clock, steps)).map(({ row }) => row);
 }
 
 /** Returns null if any value is unknown. */

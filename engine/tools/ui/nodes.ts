@@ -12,9 +12,11 @@ import { requirePermission, may } from "./request_context.ts";
 import type { RequestContext } from "./request_context.ts";
 import { firstBrokersOf, hostsOf, machineOf } from "../../cluster/metadata/plans/machines.ts";
 import { isActive, isCordoned } from "../../cluster/metadata/plans/placement.ts";
+import type { Clock } from "../../io/clock.ts";
+import { mapInTurns } from "../../server/kafka/turns.ts";
 
 const ROWS_MAX = 8;
-const topicProblems = new WeakMap<MetadataImage, readonly string[]>();
+const topicProblems = new WeakMap<MetadataImage, Promise<readonly string[]>>();
 
 export function brokersOf({ image, nodeId, peers }: Store): { id: number; isInService: boolean }[] {
   if (peers === null) return [{ id: nodeId, isInService: true }];
@@ -27,10 +29,12 @@ export async function overview(context: RequestContext, { since }: ApiRequest<"o
   requirePermission(context, DESCRIBE_CLUSTER);
   const {
     broker: { store },
+    clock,
     image,
     pulse,
   } = context;
   const topics = await visibleTopics(context, "", false);
+  if (!topicProblems.has(image)) topicProblems.set(image, topicProblemsOf(clock, image));
   const brokers = brokersOf(store);
   const free = store.directories.map(({ dir, disk }) => (disk.fault === null ? disk.freeBytes(dir) : 0));
   return {
@@ -43,7 +47,7 @@ export async function overview(context: RequestContext, { since }: ApiRequest<"o
     problems: [
       ...ownProblems(context),
       ...brokers.filter(({ isInService }) => !isInService).map(({ id }) => `node ${id} is not in service`),
-      ...topicProblemsOf(image),
+      ...(await topicProblems.get(image)!),
     ],
     samples: pulse.samples.filter(({ time }) => time > since),
     busiest: pulse.busy
@@ -66,14 +70,13 @@ function ownProblems(context: RequestContext): string[] {
   ];
 }
 
-function topicProblemsOf(image: MetadataImage): readonly string[] {
-  const lines =
-    topicProblems.get(image) ??
-    [...Map.groupBy(image.topics(), stateOf)]
-      .filter(([state]) => state !== "healthy")
-      .map(([state, { length }]) => `${length} ${length === 1 ? "topic has" : "topics have"} ${state} partitions`);
-  topicProblems.set(image, lines);
-  return lines;
+async function topicProblemsOf(clock: Clock, image: MetadataImage): Promise<readonly string[]> {
+  const states = await mapInTurns(clock, image.topics(), stateOf);
+  const impaired = states.filter((state) => state !== "healthy");
+  return Array.from(
+    Map.groupBy(impaired, (state) => state),
+    ([state, { length }]) => `${length} ${length === 1 ? "topic has" : "topics have"} ${state} partitions`,
+  );
 }
 
 /** Returns the same report as `millrace cluster`. */
@@ -106,7 +109,9 @@ export async function describeCluster(context: RequestContext): Promise<ClusterV
     };
   });
   const state = { clusterId: store.clusterId, brokers, partitions, quorum };
-  return { ...summaryOf(state), risks: risksOf(state), problems: ownProblems(context) };
+  const summary = summaryOf(state);
+  await turn.next();
+  return { ...summary, risks: risksOf(state), problems: ownProblems(context) };
 }
 
 function locationOf(image: MetadataImage, id: number): Pick<BrokerState, "host" | "machine" | "rack" | "isDrained"> {

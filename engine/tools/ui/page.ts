@@ -1,10 +1,8 @@
-import { Authorizer } from "../../server/security/authorizer.ts";
 import type { Broker } from "../../server/kafka/broker.ts";
 import type { HttpResponse, HttpRequest } from "../../server/net/http.ts";
 import { DESCRIBE_CLUSTER } from "../../server/security/needs.ts";
 import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
 import type { Cancel } from "../../io/clock.ts";
-import { authorizerSettings } from "../../core/config/authorizer_settings.ts";
 import { CompressionError } from "../../core/model/compression.ts";
 import { KafkaError, UsageError, describeError } from "../../core/model/errors.ts";
 import { ANONYMOUS, USER } from "../../core/model/principal.ts";
@@ -64,20 +62,17 @@ export class Page {
   readonly #sessions: UserSessions;
   readonly #pulse: Pulse;
   readonly #registries: RegistryAccess;
-  readonly #authorizer: Authorizer | null;
   readonly #calls = { look: 0, records: 0, schemas: 0, change: 0, login: 0 };
   readonly #cancelBeat: Cancel;
   #lastRequestAt = -Infinity;
 
   constructor(options: PageOptions) {
     const { broker, entrance, token, use } = options;
-    const { clock, logger, store } = broker;
+    const { clock } = broker;
     this.#options = options;
     this.#sessions = new UserSessions(broker, entrance, token);
     this.#pulse = new Pulse(broker, use);
     this.#registries = new RegistryAccess(broker, options.externalRegistry ?? null);
-    const settings = authorizerSettings(store.config);
-    this.#authorizer = settings === null ? null : new Authorizer(settings, () => store.image, logger);
     this.#cancelBeat = clock.every(BEAT_MS, () => {
       this.#sessions.sweep(clock.monotonicMs());
       if (clock.monotonicMs() - this.#lastRequestAt < WATCHED_MS) void this.#pulse.beat();
@@ -143,6 +138,7 @@ export class Page {
     const params = record<object>(route.fields)(parsed(request.body), "the request");
     this.#lastRequestAt = clock.monotonicMs();
     const cluster = await link.cluster();
+    await broker.access?.authorizer.catchUp(clock);
     const rights = this.#permissionsOf(session, request);
     const peer = request.remoteAddress;
     const registry = this.#registries.forRequest(principalOf(session), peer);
@@ -167,7 +163,7 @@ export class Page {
   }
 
   #permissionsOf(session: UserSession, { remoteAddress }: HttpRequest) {
-    return this.#authorizer?.rightsOf(principalOf(session), remoteAddress) ?? null;
+    return this.#options.broker.access?.authorizer.rightsOf(principalOf(session), remoteAddress) ?? null;
   }
 
   #session(session: UserSession | null, request: HttpRequest): Session {

@@ -6,6 +6,8 @@ import type { ApiRequest, ApiResponse, SchemaOrigin, SubjectCheck, SubjectRow, S
 import { pageOf, sorted } from "./listing.ts";
 import { Refusal } from "./refusal.ts";
 import type { RequestContext } from "./request_context.ts";
+import { compareText, sortSteps } from "../../server/kafka/sort_steps.ts";
+import { finishInTurns, mapInTurns } from "../../server/kafka/turns.ts";
 
 const LOOKUPS_AT_ONCE = 8;
 /** After this time the list is shown without the remaining details. */
@@ -16,13 +18,13 @@ export async function listSubjects(
   query: ApiRequest<"subjects">,
 ): Promise<ApiResponse<"subjects">> {
   const wanted = query.filter.toLowerCase();
-  const all = (await clientOf(context).subjects())
-    .filter((name) => name.toLowerCase().includes(wanted) && maySee(context, name))
-    .sort();
-  const page = pageOf(
-    sorted(all, query, () => null),
-    query.skip,
-  );
+  const { clock } = context;
+  const shown: string[] = [];
+  await mapInTurns(clock, await clientOf(context).subjects(), (name) => {
+    if (name.toLowerCase().includes(wanted) && maySee(context, name)) shown.push(name);
+  });
+  const all = await finishInTurns(clock, sortSteps(shown, compareText));
+  const page = pageOf(await sorted(clock, all, query, () => null), query.skip);
   const latest = new Map<string, SubjectRow["latest"]>();
   const left = page.rows.toReversed();
   const work = async (): Promise<void> => {

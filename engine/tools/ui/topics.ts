@@ -8,6 +8,8 @@ import { offsetsOf, sizesOf } from "./leaders.ts";
 import { Figures, pageOf, sorted, sumOf } from "./listing.ts";
 import { may, topicFor } from "./request_context.ts";
 import type { RequestContext } from "./request_context.ts";
+import { topicNamesInOrder } from "../../server/kafka/topic_order.ts";
+import { mapInTurns } from "../../server/kafka/turns.ts";
 
 const TOPICS_AT_ONCE = 50;
 /** A sample older than this is not used to compute the current rate. */
@@ -17,7 +19,7 @@ const PLACEMENTS_MAX = 100;
 
 /** Keyed by topic id. `end` is the sum of the end offsets. */
 const figures = new Figures<TopicFigures & { readonly end: number | null }>();
-const inOrder = new WeakMap<MetadataImage, readonly TopicImage[]>();
+const inOrder = new WeakMap<MetadataImage, Promise<readonly TopicImage[]>>();
 
 /** Queries leaders only for the visible rows, unless sorting by a statistic requires all topics. */
 export async function listTopics(context: RequestContext, query: ApiRequest<"topics">): Promise<ApiResponse<"topics">> {
@@ -26,7 +28,7 @@ export async function listTopics(context: RequestContext, query: ApiRequest<"top
   if (by !== undefined) await measure(context, all);
   const figureOf = (topic: TopicImage) =>
     by === undefined ? topic.partitions.length : figures.last(context, topic.id)!.value[by];
-  const page = pageOf(sorted(all, query, figureOf), query.skip);
+  const page = pageOf(await sorted(context.clock, all, query, figureOf), query.skip);
   await measure(context, page.rows);
   return { ...page, rows: page.rows.map((topic) => rowOf(context, topic)), partitions: partitionCountOf(all) };
 }
@@ -56,10 +58,7 @@ export async function listLeaders(
   query: ApiRequest<"leaders">,
 ): Promise<ApiResponse<"leaders">> {
   const all = await visibleTopics(context, query.filter, true);
-  const page = pageOf(
-    sorted(all, query, ({ partitions }) => partitions.length),
-    query.skip,
-  );
+  const page = pageOf(await sorted(context.clock, all, query, ({ partitions }) => partitions.length), query.skip);
   const rows = page.rows.map(({ name, partitions }) => ({
     name,
     count: partitions.length,
@@ -87,9 +86,9 @@ export async function visibleTopics(
   withInternal: boolean,
 ): Promise<TopicImage[]> {
   const { clock, image } = context;
+  if (!inOrder.has(image)) inOrder.set(image, byName(context));
+  const all = await inOrder.get(image)!;
   const turn = new Turn(clock);
-  const all = inOrder.get(image) ?? byName(image);
-  inOrder.set(image, all);
   const wanted = filter.toLowerCase();
   const isShown = ({ name }: TopicImage) =>
     (withInternal || !name.startsWith("__")) &&
@@ -103,11 +102,8 @@ export async function visibleTopics(
   return visible;
 }
 
-/** Uses the native string sort, because a comparator would not yet be JIT-compiled for the first view. */
-function byName(image: MetadataImage): TopicImage[] {
-  const topics = new Map<string, TopicImage>();
-  for (const topic of image.topics()) topics.set(topic.name, topic);
-  return [...topics.keys()].sort().map((name) => topics.get(name)!);
+async function byName({ broker, clock, image }: RequestContext): Promise<TopicImage[]> {
+  return mapInTurns(clock, await topicNamesInOrder(broker, image), (name) => image.topic(name)!);
 }
 
 function extentsOf(context: RequestContext, places: readonly TopicPartition[]) {
@@ -116,7 +112,10 @@ function extentsOf(context: RequestContext, places: readonly TopicPartition[]) {
 }
 
 async function measure(context: RequestContext, topics: readonly TopicImage[]): Promise<void> {
-  const stale = topics.filter(({ id }) => figures.isStale(context, id, topics.length * TTL_MS_PER_TOPIC));
+  const stale: TopicImage[] = [];
+  await mapInTurns(context.clock, topics, (topic) => {
+    if (figures.isStale(context, topic.id, topics.length * TTL_MS_PER_TOPIC)) stale.push(topic);
+  });
   while (stale.length > 0) {
     const some = stale.splice(-TOPICS_AT_ONCE);
     const extents = await extentsOf(context, some.flatMap(placesOf));

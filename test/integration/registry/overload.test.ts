@@ -49,3 +49,11 @@ test("a registration that has waited for 10 s fails, stores nothing and uses no 
   expect(await rest.get("/subjects")).toEqual(["first"]);
   expect(await rest.register("next", '"string"')).toBe(2);
 });
+
+test("a long list of subjects is made in several steps", async () => {
+  const names = Array.from({ length: 260 }, (_, id) => `s${id}`);
+  await Promise.all(names.map((name) => rest.register(name, '"int"')));
+  const paced = spyOn(Pacer.prototype, "run");
+  expect(await rest.get("/subjects")).toEqual(["first", ...names].sort());
+  expect(paced.mock.calls.length).toBeGreaterThan(2);
+});
