@@ -13,6 +13,7 @@ import {
 import { TRUST, USERS, connectAt, credentials } from "../../support/broker/secured.ts";
 import { certificatePath } from "../../support/certificates.ts";
 import { Nodes, eventually } from "../../support/node/nodes.ts";
+import { createTopicsRequest, createTopicsResponse } from "../../../engine/core/wire/api/19_create_topics.ts";
 
 const nodes = new Nodes(["controller", "broker"], {
   "listener.security.protocol.map": "PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:SSL",
@@ -45,6 +46,16 @@ test("the controller charges an automatically created topic to the client, not t
   );
   expect([await created(alice, ["a1", "a2", "a3"]), await created(node, ["n1", "n2", "n3"])]).toEqual([1, 3]);
   alice.close();
+  node.close();
+}, 180_000);
+
+test("a response that the controller encodes in turns reaches the client whole", async () => {
+  const node = await logIn("node", "n");
+  const names = Array.from({ length: 1_000 }, (_, id) => `large${id}`);
+  const topics = names.map((name) => ({ name, numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] }));
+  const calls = { request: createTopicsRequest, response: createTopicsResponse };
+  const response = await node.call(calls, { topics, timeoutMs: 120_000, validateOnly: true });
+  expect(response.topics.filter(({ configs }) => configs!.length > 10).map(({ name }) => name)).toEqual(names);
   node.close();
 }, 180_000);
 
