@@ -52,7 +52,9 @@ export class ReplicaRoles {
     this.#yields.delete(partition);
     if (state.leader === nodeId) return this.#lead(partition, state);
     partition.follow(state.leaderEpoch, this.#recalledHighWatermark(partition));
-    if (state.leader < 0) return replication.forget(partition);
+    // A broker in controlled shutdown cannot rejoin an ISR, and its fetches would only slow the handover.
+    const isLeaving = !state.isr.includes(nodeId) && this.#options.image().brokers.get(nodeId)?.inControlledShutdown;
+    if (state.leader < 0 || isLeaving === true) return replication.forget(partition);
     const now = () => this.#options.image().topicById(topicId)?.partitions[index];
     const isInSync = () => now()?.isr.includes(nodeId) === true;
     replication.follow(partition, state, isInSync);

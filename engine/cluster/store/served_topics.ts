@@ -92,7 +92,7 @@ export class ServedTopics {
   readonly #damaged: DamagedReplicas;
   #image: MetadataImage;
   #config: BrokerConfig;
-  /** Of topics with configs of their own; the others share one. */
+  /** Topics without configs of their own share one. */
   readonly #logConfigs = new Map<Uuid, LogConfig>();
   #defaultLogConfig: LogConfig;
   readonly #lifetime: Lifetime;
@@ -316,9 +316,9 @@ export class ServedTopics {
     const known = this.#logConfigs.get(topic.id);
     if (known !== undefined) return known;
     const own = ownTopicConfigs(this.#image, topic);
-    if (own.size === 0 && stateKeptIn(topic.name) === null) return this.#defaultLogConfig;
-    this.#warnings.tellTopic(this.#config, topic.name, own);
-    const config = withoutHarmfulConfigs(topic.name, this.#config.logConfig(own));
+    const isPlain = own.size === 0 && stateKeptIn(topic.name) === null;
+    if (!isPlain) this.#warnings.tellTopic(this.#config, topic.name, own);
+    const config = isPlain ? this.#defaultLogConfig : withoutHarmfulConfigs(topic.name, this.#config.logConfig(own));
     this.#logConfigs.set(topic.id, config);
     return config;
   }
