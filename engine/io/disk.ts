@@ -257,6 +257,8 @@ export interface DiskFile extends FileReader {
   removeSoon(): Soon<void>;
   /** The same off the loop: to find a name may wait for the device while its directory is written back. */
   removeLater(): Promise<void>;
+  /** Closes the descriptor unless it is in use or has unsynced writes. The next use opens the file again. */
+  closeIdle(): void;
   /**
    * Lets the descriptor go (after pending promises and borrows). The handle must not be used again, but by
    * who was to read or sync a part of the file and comes too late: `read`, `isResident`, `warm`, `borrow` and

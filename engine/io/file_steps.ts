@@ -3,7 +3,7 @@
  * the event loop (`runSoon`). A failed step throws inside the generator. Other code may run at every `yield*`.
  */
 import { assert } from "../core/base/assert.ts";
-import { KafkaError } from "../core/model/errors.ts";
+import { DiskFault, KafkaError } from "../core/model/errors.ts";
 import type { Disk, DiskFile, PathFacts, Soon } from "./disk.ts";
 
 export interface Step<Result = unknown> {
@@ -95,6 +95,15 @@ function* step<Result>(now: () => Result, soon: () => Soon<Result>): Steps<Resul
 
 export function* inOrder(...all: readonly Steps[]): Steps {
   for (const steps of all) yield* steps;
+}
+
+/** For steps that only save later work. */
+export function* unlessDiskFault(steps: Steps): Steps {
+  try {
+    yield* steps;
+  } catch (error) {
+    if (!(error instanceof DiskFault)) throw error;
+  }
 }
 
 /** For work that has begun already. Under `runNow`, it must also have ended. */

@@ -21,6 +21,17 @@ test("the consume-transform-produce loop commits transactions", async () => {
   expect(transforms).toBeGreaterThan(0);
 }, 120_000);
 
+test.each(["idle log is written again"] as const)(
+  "the drawn thresholds lead to the probe: %s",
+  async (probe) => {
+    let isReached = false;
+    for (let seed = 1; seed <= 12 && !isReached; seed++)
+      isReached = (await runStory({ seed, ...shapeOf(seed), operations: 200 })).probes.has(probe);
+    expect(isReached).toBe(true);
+  },
+  120_000,
+);
+
 test("one seed is one story, step for step", async () => {
   const tell = async () => {
     const lines: string[] = [];

@@ -118,6 +118,11 @@ export class DescriptorPool {
     if (slot.pins === 0) this.#close(slot);
   }
 
+  /** The slot will not be used for a long time. */
+  closeIfIdle(slot: DescriptorSlot): void {
+    if (slot.pins === 0 && slot.isSynced) this.#close(slot);
+  }
+
   closeIdle(): void {
     this.#evict(this.#count);
   }

@@ -37,6 +37,8 @@ const RESERVED_MS = 10_000;
 /** Larger fsyncs go to the runtime's thread pool, so that small ones do not wait behind them. */
 const SMALL_SYNC_BYTES_MAX = 256 * 1024;
 
+const NO_PACE = { bytes: 0, ms: -Infinity };
+
 /** What the files of one NodeDisk share. */
 export interface FileContext {
   readonly native: Native;
@@ -56,12 +58,12 @@ export interface FileContext {
 export class NodeDiskFile implements DiskFile {
   readonly #context: FileContext;
   readonly #slot: DescriptorSlot;
-  readonly #maps = new Set<MappedFile>();
+  #maps: Set<MappedFile> | null = null;
   readonly #run = new DirtyRun();
   /** While a thread opens it. */
   #opening: Promise<void> | null = null;
   /** How long the file was, and when: at its creation, or when room was last asked for. */
-  #pace = { bytes: 0, ms: -Infinity };
+  #pace = NO_PACE;
 
   constructor(path: string, context: FileContext) {
     this.#context = context;
@@ -388,6 +390,7 @@ export class NodeDiskFile implements DiskFile {
 
   map(length: number): MappedFile {
     const { latch, native } = this.#context;
+    this.#maps ??= new Set();
     for (const map of this.#maps) if (!map.isMapped) this.#maps.delete(map);
     const fd = this.#use();
     const map = latch.run("map", this.path, () => native.mapFile(fd, length));
@@ -448,6 +451,10 @@ export class NodeDiskFile implements DiskFile {
     this.#slot.isUnlinked = true;
     this.close();
     await latch.during("remove", path, unlink(path));
+  }
+
+  closeIdle(): void {
+    this.#context.descriptors.closeIfIdle(this.#slot);
   }
 
   close(): void {
@@ -522,7 +529,7 @@ export class NodeDiskFile implements DiskFile {
   }
 
   #assertUnmapped(): void {
-    for (const map of this.#maps) assert(!map.isMapped, "file changed under a map", this.path);
+    for (const map of this.#maps ?? []) assert(!map.isMapped, "file changed under a map", this.path);
   }
 }
 

@@ -51,7 +51,7 @@ export interface LogCleanerOptions {
   readonly environment: LogEnvironment;
   readonly logger: Logger;
   readonly checkpoints: DirectoryCheckpoints;
-  /** Logs that are open. */
+  /** The open logs that may be compacted, as a copy. */
   readonly logs: () => Iterable<Log>;
   readonly highWatermarkOf: (log: Log) => Offset;
 }
@@ -273,8 +273,10 @@ export class LogCleaner {
     // Also what was forgotten while the file was being written.
     await this.#options.checkpoints.writeCleaned();
     // Compacted logs are looked after here, too, and not only when all others are.
+    const nowMs = environment.expiry.earliestMs();
     await this.#slices.run(logs(), (log) =>
-      isCompacted(log.config) && log.isOpen && environment.disk.fault === null && this.#deleteExpired(log));
+      isCompacted(log.config) && log.isOpen && environment.disk.fault === null && log.retention.mayBeDue(nowMs) &&
+      this.#deleteExpired(log));
   }
 
   /** The dirtiest log that nobody is cleaning, as taken. */
@@ -282,7 +284,7 @@ export class LogCleaner {
     const { environment, logs } = this.#options;
     const nowMs = environment.expiry.earliestMs();
     const candidates: TakenLog[] = [];
-    await this.#slices.run([...logs()], (log) => {
+    await this.#slices.run(logs(), (log) => {
       if (!isCompacted(log.config) || !log.isOpen || log.sealedSegments.length === 0) return;
       if (this.#uncleanable.has(log) || this.#postponed.has(log) || this.#left.has(log)) return;
       if (log.front.missingBelow !== null) return; // its tombstones and markers are needed for what is restored

@@ -13,6 +13,7 @@ import type { Log } from "../log/log.ts";
 import { CLEANER_SETTINGS_DEFAULTS } from "../cleaner/log_cleaner.ts";
 import type { CleanerSettings } from "../cleaner/log_cleaner.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
+import type { OpenLogs } from "./open_logs.ts";
 import { recoverySummary } from "./recovery_summary.ts";
 import type { ReplicaCopies } from "../scrub/copy_stream.ts";
 import { SCRUB_SETTINGS_DEFAULTS } from "../scrub/scrub_settings.ts";
@@ -105,6 +106,7 @@ export interface UpkeepOptions {
   readonly checkpoints: DirectoryCheckpoints;
   readonly space: SpaceGuard;
   readonly entries: () => Iterable<UpkeepEntry>;
+  readonly logs: OpenLogs;
   readonly dirOf: (entry: UpkeepEntry) => string;
   readonly openEntry: (entry: UpkeepEntry, topicId: Uuid, config: LogConfig) => Log;
 }
@@ -134,16 +136,17 @@ export class DirectoryUpkeep {
 
   start(source: PartitionSource): void {
     this.#source = source;
-    const { settings, space, checkpoints } = this.#options;
-    const { clock, hasPeers } = this.#options.environment;
+    const { settings, space, checkpoints, logs } = this.#options;
+    const { clock, hasPeers, thresholds } = this.#options.environment;
     space.look();
+    this.#every(thresholds.idleAfterMs, () => this.#once("idle logs", () => this.#findIdleLogs()));
     this.#every(settings.spaceCheckIntervalMs, () => space.look());
     this.#every(RETENTION_WHEN_FULL_MS, () => {
       if (space.isLow) this.#enforceRetention();
     });
     this.#every(settings.highWatermarkIntervalMs, () =>
       this.#once("high watermarks", async () => {
-        await this.#forOpenLogs((log) => {
+        await this.#forActiveLogs((log) => {
           // Until a replica has an entry, the loss of its first segment cannot be noticed.
           if (hasPeers && !checkpoints.hasLogStart(log.topic, log.partition)) this.#noteLogStart(log);
           this.#noteHighWatermark(log);
@@ -158,13 +161,16 @@ export class DirectoryUpkeep {
     this.#every(settings.recoveryPointIntervalMs, () => void this.checkpointRecoveryPoints());
     this.#every(settings.logStartIntervalMs, () =>
       this.#once("log starts", async () => {
-        await this.#forOpenLogs((log) => this.#noteLogStart(log));
+        await this.#forActiveLogs((log) => this.#noteLogStart(log));
         await checkpoints.writeLogStarts();
       }),
     );
     this.#every(settings.producerExpirationIntervalMs, () =>
       this.#once("producer expiration", () =>
-        this.#work.run(this.#options.entries(), ({ log }) => log?.producers.expire(log.expiryMs))),
+        this.#work.run(logs.maybeWithProducers(), (log) => {
+          log.producers.expire(log.expiryMs);
+          if (log.isIdle) logs.idled(log);
+        })),
     );
     this.#timers.push(
       clock.after(settings.retentionFirstCheckMs, () => {
@@ -198,32 +204,57 @@ export class DirectoryUpkeep {
       this.#failures.delete("tidy");
       this.#failures.delete("indexes");
       const quiet: Log[] = [];
-      await this.#forOpenLogs((log) => {
+      await this.#work.run(this.#options.logs.maybeUntidy(), (log) => {
+        if (!log.isOpen) return;
         if (log.isOnDisk && this.#saved.get(log) !== log.writtenOffset) return this.#saveIndexes(log);
         if (!log.upkeep.isTidy) quiet.push(log);
       });
       if (quiet.length > 0) await this.#tidy(quiet);
-      await this.#forOpenLogs((log) => this.#noteRecoveryPoint(log));
+      await this.#forActiveLogs((log) => this.#noteRecoveryPoint(log));
       await this.#options.checkpoints.writeRecoveryPoints();
     });
   }
 
+  async #findIdleLogs(): Promise<void> {
+    const recovered: Log[] = [];
+    await this.#forActiveLogs((log) => {
+      if (!this.#options.logs.isUnchanged(log) || this.#makeIdle(log)) return;
+      // Its files await an fsync, and after a crash that may hold for every log.
+      if (log.upkeep.isJustRecovered) recovered.push(log);
+    });
+    const mayTidy = !this.#isStopped && this.#options.environment.disk.fault === null && !this.#failures.has("tidy");
+    if (recovered.length > 0 && mayTidy) void this.#once("recovered logs", () => this.#tidy(recovered));
+  }
+
+  /** No pass notes the offsets of an idle log, so this does it for the last time. */
+  #makeIdle(log: Log): boolean {
+    if (!log.becomeIdle()) return false;
+    this.#noteHighWatermark(log);
+    this.#noteRecoveryPoint(log);
+    this.#noteLogStart(log);
+    this.#options.logs.idled(log);
+    return true;
+  }
+
   async #tidy(quiet: readonly Log[]): Promise<void> {
     try {
-      await tidyLogs(quiet, this.#work);
+      await tidyLogs(quiet, this.#work, (log) => {
+        this.#saved.delete(log);
+        this.#makeIdle(log);
+      });
     } catch (error) {
       this.#tell({ topic: quiet[0]!.topic, partition: quiet[0]!.partition }, "tidy", error);
     }
   }
 
   /** Not for one that is being cut: what it says is over. */
-  #forOpenLogs(action: (log: Log) => Soon<void>): Promise<void> {
-    return this.#work.run(this.#options.entries(), ({ log }) => log?.isOpen === true && action(log));
+  #forActiveLogs(action: (log: Log) => Soon<void>): Promise<void> {
+    return this.#work.run(this.#options.logs.active(), (log) => log.isOpen && action(log));
   }
 
   /** Log starts as they are now: rejects with the DiskFault when they could not be written. */
   async persistLogStarts(): Promise<void> {
-    await this.#forOpenLogs((log) => {
+    await this.#forActiveLogs((log) => {
       this.#noteHighWatermark(log);
       this.#noteLogStart(log);
     });
@@ -324,9 +355,10 @@ export class DirectoryUpkeep {
     }
   }
 
-  /** False: the log is closed, and its files tell that it has nothing to delete yet. */
+  /** False: the log is idle or closed, and is known to have nothing to delete yet. */
   #mayExpire(entry: UpkeepEntry): boolean {
-    if (entry.log !== null || entry.needsRecovery) return true;
+    if (entry.log !== null) return entry.log.retention.mayBeDue(entry.log.expiryMs);
+    if (entry.needsRecovery) return true;
     const config = this.#source?.describe(entry.topic, entry.partition)?.config;
     if (config === undefined) return false;
     const { checkpoints, environment: { disk, expiry }, dirOf } = this.#options;

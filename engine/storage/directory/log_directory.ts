@@ -19,6 +19,7 @@ import { UNUSED_KINDS, whyUnused } from "./directory_parts.ts";
 import type { DirectoryParts } from "./directory_parts.ts";
 import { LogRemoval } from "./log_removal.ts";
 import { LogTruncation } from "./log_truncation.ts";
+import { OpenLogs } from "./open_logs.ts";
 import { PartitionEntries } from "./partition_entries.ts";
 import type { PartitionEntry } from "./partition_entries.ts";
 import { DeletedFolders } from "./deleted_folders.ts";
@@ -124,6 +125,9 @@ export class LogDirectory {
   readonly #scrubber: Scrubber;
   #source: PartitionSource | null = null;
   readonly #entries = new PartitionEntries();
+  readonly #logs = new OpenLogs();
+  /** Those that had a `failure` at some time, so that `problems` need not walk all. */
+  readonly #failed = new Set<PartitionEntry>();
   #isClosed = false;
   #hasCloseFailed = false;
   #hasStrangers = false;
@@ -192,6 +196,7 @@ export class LogDirectory {
       logger: this.#logger,
       checkpoints: this.#checkpoints,
       space: this.space,
+      logs: this.#logs,
       entries: () => this.#entries.all(),
       dirOf: ({ topic, partition }) => `${this.dir}/${partitionDirectoryName(topic, partition)}`,
       openEntry: (entry, topicId, config) => this.openLog(entry.topic, entry.partition, topicId, config),
@@ -200,7 +205,7 @@ export class LogDirectory {
       environment: this.#environment,
       logger: this.#logger,
       checkpoints: this.#checkpoints,
-      logs: () => this.logs(),
+      logs: () => this.#logs.maybeCompacted(),
       highWatermarkOf: (log) => this.#source?.highWatermarkOf(log) ?? log.stableOffset,
     }, options.settings.cleaner);
     this.#scrubber = new Scrubber({
@@ -236,7 +241,7 @@ export class LogDirectory {
       openLog: (topic, partition, topicId, config) => this.openLog(topic, partition, topicId, config),
       openSuccessor: ({ config, partition, topic, topicId }, known) => {
         const log = Log.open({ ...this.#placeOf(topic, partition), ...known, topicId, config });
-        this.#scrubber.opened(log);
+        this.#opened(log);
         return log;
       },
       onReopened: (log) => this.#source?.onReopened?.(log),
@@ -295,8 +300,12 @@ export class LogDirectory {
     const { reason } = this.space;
     if (reason !== null) yield { kind: "disk_nearly_full", reason, path: this.dir };
     yield* syncer.problems?.() ?? [];
-    for (const { failure, partition, topic } of this.#entries.all()) {
-      if (failure === null) continue;
+    for (const entry of this.#failed) {
+      const { failure, partition, topic } = entry;
+      if (failure === null || this.#entries.find(topic, partition) !== entry) {
+        this.#failed.delete(entry);
+        continue;
+      }
       const where = { reason: failure.message, topic, partition };
       if (failure instanceof LogDamaged) yield { kind: "log_damaged", ...where, path: failure.dir };
       else yield { kind: "partition_unreadable", ...where };
@@ -365,7 +374,10 @@ export class LogDirectory {
     try {
       return this.#open(topic, partition, topicId, config);
     } catch (error) {
-      if (known !== null && error instanceof Error) known.failure = error;
+      if (known !== null && error instanceof Error) {
+        known.failure = error;
+        this.#failed.add(known);
+      }
       throw error;
     }
   }
@@ -401,11 +413,16 @@ export class LogDirectory {
       entry.isStranger = false;
       entry.needsRecovery = false;
     }
-    this.#scrubber.opened(log);
+    this.#opened(log);
     if (isRemoved) this.#source?.onEmptied?.(log);
     // Recovery empties a log that ends below its start. After a DiskFault the checkpoint file still has it.
     if (!log.isOnDisk && log.logEndOffset > 0) log.persistEmptyStart().catch(ignore);
     return log;
+  }
+
+  #opened(log: Log): void {
+    log.watch(this.#logs);
+    this.#scrubber.opened(log);
   }
 
   /** A stranger's files are not as the last run left them, and no fsync of this run has failed. */

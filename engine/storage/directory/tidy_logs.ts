@@ -14,7 +14,7 @@ const LOGS_AT_ONCE = 1024;
  *
  * Rejects with the DiskFault of a flush.
  */
-export async function tidyLogs(logs: readonly Log[], work: SlicedWork): Promise<void> {
+export async function tidyLogs(logs: readonly Log[], work: SlicedWork, onTidy: (log: Log) => void): Promise<void> {
   for (let from = 0; from < logs.length; from += LOGS_AT_ONCE) {
     const tidied = new Map<Log, number>();
     await work.run(logs.slice(from, from + LOGS_AT_ONCE), (log) =>
@@ -26,7 +26,10 @@ export async function tidyLogs(logs: readonly Log[], work: SlicedWork): Promise<
     await flushAll(tidied.keys());
     // Stopped in between, some lack their second half.
     if (work.isStopped) return;
-    for (const [log, changes] of tidied) log.upkeep.tidied(changes);
+    await work.run(tidied, ([log, changes]) => {
+      log.upkeep.tidied(changes);
+      if (log.isOpen && log.upkeep.isTidy) onTidy(log);
+    });
   }
 }
 

@@ -20,6 +20,7 @@ interface Opening {
 }
 
 interface RecoveryParts {
+  readonly syncedOffset: Offset;
   readonly commit: GroupCommit;
   readonly files: PartitionFiles;
   readonly epochFile: EpochFile;
@@ -31,9 +32,13 @@ interface RecoveryParts {
  */
 export function finishRecovery(recovered: RecoveredLog, options: Opening, parts: RecoveryParts): void {
   const { config, dir, environment, fsyncedOffset, recoveryPoint, runEnd } = options;
-  const { commit, epochFile, files } = parts;
   const hasScanned = recovered.scannedLogs.length > 0;
   if (fsyncedOffset !== undefined) rewriteUnproven(environment.disk, dir, recovered, { fsyncedOffset, runEnd });
+  const { epochsChanged, indexFiles, logEndOffset, namesChanged, remembered, writtenFiles } = recovered;
+  const hasFiles = writtenFiles.length + remembered.length + indexFiles.length > 0;
+  // Most logs need no write path after a clean shutdown.
+  if (!hasScanned && !hasFiles && !namesChanged && !epochsChanged && parts.syncedOffset === logEndOffset) return;
+  const { commit, epochFile, files } = parts;
   for (const file of recovered.writtenFiles) commit.touchFile(file);
   for (const segment of recovered.remembered) commit.touchFile(segment.files.log);
   for (const file of recovered.indexFiles) commit.touchDerived(file);

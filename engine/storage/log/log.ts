@@ -9,29 +9,27 @@ import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import { ignore } from "../../io/async/wait.ts";
 import type { Soon } from "../../io/disk.ts";
 import { andThen, attempt } from "../../io/file_steps.ts";
-import { EpochFile } from "./epoch_file.ts";
 import type { EpochHistory } from "./epoch_history.ts";
 import { finishRecovery } from "./finish_recovery.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
 import { abortedTransactions, recordByTime } from "./log_reader.ts";
-import { LogSegments, segmentSettings } from "./log_segments.ts";
-import type { SegmentView } from "./log_segments.ts";
+import { segmentSettings } from "./log_segments.ts";
+import type { LogSegments, SegmentView } from "./log_segments.ts";
 import { LogCompaction } from "./log_compaction.ts";
+import { LogCore } from "./log_core.ts";
 import { LogDamage } from "./log_damage.ts";
 import { LogFront } from "./log_front.ts";
 import { LogRetention } from "./log_retention.ts";
 import { LogTiering } from "./log_tiering.ts";
 import { LogUpkeep } from "./log_upkeep.ts";
-import type { LogParts, ReplicaCheckpoints } from "./log_parts.ts";
+import type { ReplicaCheckpoints } from "./log_parts.ts";
 import type { LogPolicy } from "./log_policy.ts";
-import { PartitionFiles } from "./partition_files.ts";
 import type { ProducerState } from "../producers/producer_state.ts";
 import { OUT_OF_RANGE } from "../segment/read_plan.ts";
 import type { OutOfRange, ReadPlan } from "../segment/read_plan.ts";
 import { planRead } from "./read_planner.ts";
 import { recoverLog } from "./recovery.ts";
 import type { RecoveredLog, RecoveryReport } from "./recovery.ts";
-import { RecoveryAids } from "./recovery_aids.ts";
 import type { ReadableSegment } from "../segment/segment.ts";
 import type { SealedSegment } from "../segment/sealed_segment.ts";
 import type { TimestampHit } from "./timestamp_lookup.ts";
@@ -39,13 +37,9 @@ import type { AbortedTransaction } from "../segment/txn_index.ts";
 import type { Evidence } from "./verdict.ts";
 import { findBatchRange } from "./batch_range.ts";
 import type { BatchRange } from "./batch_range.ts";
-import { GroupCommit } from "./write/group_commit.ts";
-import { LogAppender } from "./write/log_appender.ts";
+import type { LogAppender } from "./write/log_appender.ts";
 import type { LogProgress } from "./write/log_progress.ts";
-import { LogRoller } from "./write/log_roller.ts";
-import { LogWriter } from "./write/log_writer.ts";
 import type { AckWaiter } from "./write/offset_waiters.ts";
-import { WriteQueue } from "./write/write_queue.ts";
 import type { RunEnd } from "./run_end.ts";
 
 export interface LogOptions {
@@ -82,6 +76,12 @@ export interface LogOptions {
   readonly isScannedWhole?: boolean;
 }
 
+/** Lets a data directory keep track of the few logs that have changed. */
+export interface LogWatcher {
+  activated(log: Log): void;
+  closed(log: Log): void;
+}
+
 /**
  * Log: the records of one partition on one disk.
  *
@@ -98,6 +98,7 @@ export interface LogOptions {
  *  L6  segments follow each other: each starts where the one before ends
  *  L7  a tiered log may start before its first segment, and deletes none that remote storage lacks
  *  L8  the start of a replica moves only by retention, DeleteRecords or its leader, and not because files are gone
+ *  L9  an idle log has no write path, is durable to its end, and changes only after its watcher has heard of it
  *
  * Owner: one per partition and process. Concurrency: decisions are synchronous; the files follow in the same
  * order, through the queue. Errors: appends are refused with a code; DiskFault and KafkaError from reading
@@ -110,8 +111,6 @@ export class Log {
   readonly dir: string;
   /** What opening found and did. */
   readonly recovery: RecoveryReport;
-  readonly appender: LogAppender;
-  readonly progress: LogProgress;
   readonly retention: LogRetention;
   readonly compaction: LogCompaction;
   readonly damage: LogDamage;
@@ -119,102 +118,34 @@ export class Log {
   readonly tiering: LogTiering;
   readonly upkeep: LogUpkeep;
 
-  readonly #parts: LogParts;
+  readonly #core: LogCore;
   readonly #environment: LogEnvironment;
   #config: LogConfig;
-  readonly #commit: GroupCommit;
   readonly #producers: ProducerState;
   readonly #epochs: EpochHistory;
   readonly #segments: LogSegments;
-  readonly #files: PartitionFiles;
-  readonly #epochFile: EpochFile;
-  readonly #aids: RecoveryAids;
-  readonly #roller: LogRoller;
-  readonly #queue: WriteQueue;
-  readonly #writer: LogWriter;
-  #logStartOffset: Offset;
-  #state: "open" | "closing" | "closed" = "open";
-  #onUndone: ((error: Error) => void) | null = null;
+  #state: "active" | "idle" | "closing" | "closed" = "active";
+  #watcher: LogWatcher | null = null;
 
   private constructor(options: LogOptions, recovered: RecoveredLog) {
-    const { config, dir, environment } = options;
-    this.#environment = environment;
-    this.#config = config;
-    this.dir = dir;
+    this.#environment = options.environment;
+    this.#config = options.config;
+    this.dir = options.dir;
     this.topic = options.topic;
     this.partition = options.partition;
     this.topicId = options.topicId;
     this.recovery = recovered.report;
     this.#producers = recovered.producers;
     this.#epochs = recovered.epochs;
-    this.#logStartOffset = recovered.logStartOffset;
-    const endOffset = recovered.logEndOffset;
-    const isClean = options.runEnd === "clean" && recovered.scannedLogs.length === 0;
-    const recoveryPoint = isClean ? endOffset : Math.min(options.recoveryPoint, endOffset) as Offset;
-    const syncedOffset = Math.max(recovered.logStartOffset, recoveryPoint) as Offset;
-    this.#queue = new WriteQueue(environment.backlog, syncedOffset, endOffset);
-    this.#commit = new GroupCommit({
-      syncer: environment.syncer,
-      topicId: options.topicId,
-      queue: this.#queue,
-      // The start may rest on a file name that is not durable yet, so it does not count here.
-      recoveryPoint: recovered.active === null ? 0 as Offset : recoveryPoint,
-      usesJournal: options.policy.usesJournal,
-      onSynced: () => this.#writer.announce(),
-      onFailed: (error) => this.#writer.syncFailed(error),
-    });
-    this.#segments = new LogSegments({ ...recovered, ...options, commit: this.#commit });
-    this.#files = new PartitionFiles(environment.disk, dir, this.topicId, this.#commit);
-    this.#epochFile = new EpochFile(this.#epochs, this.#files);
-    finishRecovery(recovered, options, { commit: this.#commit, files: this.#files, epochFile: this.#epochFile });
-    this.#writer = new LogWriter({
-      environment,
-      policy: options.policy,
-      queue: this.#queue,
-      commit: this.#commit,
-      segments: this.#segments,
-      producers: this.#producers,
-      epochs: this.#epochs,
-      remember: () => this.#aids.remember(),
-      onUndone: (error) => this.#undone(error),
-    }, config);
-    this.#aids = new RecoveryAids({
-      dir,
-      replayBytesMax: environment.thresholds.shortLogBytesMax,
-      syncer: environment.syncer,
-      commit: this.#commit,
-      writer: this.#writer,
-      segments: this.#segments,
-      snapshots: recovered.snapshots,
-      producers: this.#producers,
-      epochFile: this.#epochFile,
-    });
-    this.#parts = {
-      log: this,
-      environment,
-      segments: this.#segments,
-      epochFile: this.#epochFile,
-      files: this.#files,
-      aids: this.#aids,
-      queue: this.#queue,
-      commit: this.#commit,
-      writer: this.#writer,
-      policy: options.policy,
-      isScannedWhole: options.isScannedWhole === true,
-      replica: options.replica ?? null,
-      changes: recovered.scannedLogs.length > 0 ? 1 : 0,
-      rollAtEnd: () => this.#roller.rollTo(this.logEndOffset),
-      moveStart: (offset) => this.#moveStart(offset),
-    };
-    this.#roller = new LogRoller(this.#parts);
-    this.appender = new LogAppender(this.#parts, this.#roller);
-    this.progress = this.#writer.progress;
-    this.tiering = new LogTiering(this.#parts);
-    this.front = new LogFront(this.#parts, options.isStartKnown);
-    this.retention = new LogRetention(this.#parts, this.tiering, this.front);
-    this.compaction = new LogCompaction(this.#parts, options.purgedBelow);
-    this.damage = new LogDamage(this.#parts);
-    this.upkeep = new LogUpkeep(this.#parts);
+    const core = this.#core = new LogCore(this, options, recovered);
+    this.#segments = core.segments;
+    finishRecovery(recovered, options, core);
+    this.tiering = new LogTiering(core);
+    this.front = new LogFront(core, options.isStartKnown);
+    this.retention = new LogRetention(core, this.tiering, this.front);
+    this.compaction = new LogCompaction(core, options.purgedBelow);
+    this.damage = new LogDamage(core);
+    this.upkeep = new LogUpkeep(core);
   }
 
   /**
@@ -226,6 +157,50 @@ export class Log {
     const compacted = isCompacted(options.config) || options.wasCompacted === true;
     const kind = { isCompacted: compacted, isTiered: options.config.remoteStorageEnable };
     return new Log(options, recoverLog({ ...options, ...kind, isRaft: options.policy.isRaft, settings }));
+  }
+
+  /** Not to be kept across a wait: a log that becomes idle gets another. */
+  get appender(): LogAppender {
+    return this.#core.path.appender;
+  }
+
+  get progress(): LogProgress {
+    return this.#core.progress;
+  }
+
+  // Activity
+
+  /** There is one watcher, which starts with an active log. */
+  watch(watcher: LogWatcher): void {
+    assert(this.#watcher === null && this.#state === "active", "a log is watched too late", this.dir);
+    this.#watcher = watcher;
+    watcher.activated(this);
+  }
+
+  get isIdle(): boolean {
+    return this.#state === "idle";
+  }
+
+  /** Comes with every change of an offset, the files, the producers or the config. */
+  activate(): void {
+    if (this.#state !== "idle") return;
+    this.#state = "active";
+    this.retention.forgetOutlook();
+    this.#watcher?.activated(this);
+  }
+
+  /** False: it has work under way, or files that are not fsynced. */
+  becomeIdle(): boolean {
+    if (!this.isOpen || !this.#core.isQuiet) return false;
+    this.#core.releasePath();
+    this.#state = "idle";
+    this.closeIdleFiles();
+    return true;
+  }
+
+  /** A log that is not tidy was written lately, and will likely need its descriptors again. */
+  closeIdleFiles(): void {
+    if (this.isIdle && this.upkeep.isTidy) this.#segments.closeIdleFiles();
   }
 
   // State
@@ -258,40 +233,40 @@ export class Log {
   }
 
   get logStartOffset(): Offset {
-    return this.#logStartOffset;
+    return this.#core.logStartOffset;
   }
 
   /** Records below it are only in remote storage. */
   get localStartOffset(): Offset {
-    if (!this.#config.remoteStorageEnable) return this.#logStartOffset;
-    return Math.max(this.#logStartOffset, this.#segments.all[0]?.baseOffset ?? 0) as Offset;
+    if (!this.#config.remoteStorageEnable) return this.#core.logStartOffset;
+    return Math.max(this.#core.logStartOffset, this.#segments.all[0]?.baseOffset ?? 0) as Offset;
   }
 
   /** The next offset to hand out. */
   get logEndOffset(): Offset {
-    return this.#queue.endOffset;
+    return this.#core.endOffset;
   }
 
   /** Everything below can be read: from its file, or from that file's tail in memory. */
   get writtenOffset(): Offset {
-    return this.#queue.writtenOffset;
+    return this.#core.writtenOffset;
   }
 
   /** Everything below is on the device. */
   get syncedOffset(): Offset {
-    return this.#commit.syncedOffset;
+    return this.#core.syncedOffset;
   }
 
   /** For the checkpoint: a scan after an unclean stop starts at the segment that holds it. */
   get recoveryPoint(): Offset {
-    const { recoveryPoint } = this.#commit;
+    const { recoveryPoint } = this.#core;
     // A follower replaces its empty segment if the first batch begins earlier, and a crash then leaves neither.
-    return this.#environment.hasPeers && recoveryPoint <= this.#logStartOffset ? 0 as Offset : recoveryPoint;
+    return this.#environment.hasPeers && recoveryPoint <= this.#core.logStartOffset ? 0 as Offset : recoveryPoint;
   }
 
   /** How far a single replica's high watermark may go: written in mode "os", synced in "commit". */
   get stableOffset(): Offset {
-    return this.#writer.acks.stableOffset;
+    return this.#core.stableOffset;
   }
 
   /** First offset of the oldest transaction whose end readers cannot see yet, or null. */
@@ -328,7 +303,7 @@ export class Log {
   }
 
   get isOpen(): boolean {
-    return this.#state === "open";
+    return this.#state === "active" || this.#state === "idle";
   }
 
   /** Why another replica should lead instead of this one. */
@@ -342,57 +317,53 @@ export class Log {
   /** Records above the log start are known to be corrupt or missing. */
   get isDamaged(): boolean {
     if (this.front.missingBelow !== null) return true;
-    return this.damage.known.some(({ ranges }) => ranges.some(({ to }) => to > this.#logStartOffset));
+    return this.damage.known.some(({ ranges }) => ranges.some(({ to }) => to > this.#core.logStartOffset));
   }
 
   /** The disk keeps it from storing records that it was given. */
   get isBlocked(): boolean {
     const { gate, stall } = this.#environment;
     if (stall.isStalled && this.stableOffset < this.logEndOffset) return true;
-    return gate.isExhausted && this.appender.hasRefusedCopy;
+    return gate.isExhausted && this.#core.pathInUse?.appender.hasRefusedCopy === true;
   }
 
   configure(config: LogConfig): void {
+    this.activate();
     if (!config.remoteStorageEnable) {
       this.tiering.forgetCopies();
-      this.#moveStart(this.localStartOffset);
+      this.#core.moveStart(this.localStartOffset);
     }
     this.#config = config;
     this.#segments.configure(config);
-    this.#writer.configure(config);
+    this.#core.pathInUse?.writer.configure(config);
   }
 
   /** Called when a failed write has taken the log's end back, before any offset is assigned again. One listener. */
   onUndone(listener: (error: Error) => void): void {
-    this.#onUndone = listener;
-  }
-
-  #undone(error: Error): void {
-    // The undo may have brought back epochs from before the log's start.
-    if (this.#logStartOffset > 0) this.#epochs.truncateFromStart(this.#logStartOffset);
-    this.#onUndone?.(error);
+    this.#core.onUndone = listener;
   }
 
   // Writing
 
   /** Writes what is staged now instead of at the end of the tick. */
   writeStaged(): void {
-    this.#writer.writeStaged();
+    this.#core.pathInUse?.writer.writeStaged();
   }
 
   /** When all that was appended is written or rejected: the log needs none of its arrays any more. */
   written(): Soon<void> {
-    return this.#writer.written();
+    return this.#core.pathInUse?.writer.written();
   }
 
   /** Resolves when the stable offset has reached the end as it is now. Rejects as an append does. */
   settled(): Promise<void> {
-    return this.#writer.acks.promiseFor(this.logEndOffset, this.#queue.writeUpTo(this.logEndOffset));
+    const { queue, writer } = this.#core;
+    return writer.acks.promiseFor(this.logEndOffset, queue.writeUpTo(this.logEndOffset));
   }
 
   /** Like Appended.whenSettled, for records that the log has now. */
   whenSettled(waiter: AckWaiter): void {
-    this.#writer.acks.wait(waiter, null);
+    this.#core.writer.acks.wait(waiter, null);
   }
 
   // Segments
@@ -403,14 +374,14 @@ export class Log {
    */
   async persistEmptyStart(): Promise<void> {
     if (this.#segments.newest !== null || this.logEndOffset === 0) return;
-    this.#parts.changes++;
-    await andThen(this.#roller.start(this.logEndOffset), () => this.#commit.flush());
+    this.#core.changes++;
+    await andThen(this.#core.path.roller.start(this.logEndOffset), () => this.#core.commit.flush());
   }
 
   /** Starts a new segment; nothing when the newest one is empty. Fails with a DiskFault. */
   roll(): Soon<void> {
-    assert(this.#state === "open", "rolling a log that is closed", this.dir);
-    return this.activeBytes > 0 ? this.#roller.rollTo(this.logEndOffset) : this.#writer.drained();
+    assert(this.isOpen, "rolling a log that is closed", this.dir);
+    return this.activeBytes > 0 ? this.#core.rollAtEnd() : this.#core.writer.drained();
   }
 
   // Reading
@@ -427,7 +398,7 @@ export class Log {
     mayWait = true,
   ): ReadPlan | OutOfRange {
     if (from < this.localStartOffset || from > this.logEndOffset) return OUT_OF_RANGE;
-    const bound = Math.min(upTo, this.#queue.writtenOffset) as Offset;
+    const bound = Math.min(upTo, this.#core.writtenOffset) as Offset;
     // A read of nothing, as for a follower that diverges, must not fail on missing or damaged records.
     const isNothing = from >= bound || (maxBytes === 0 && !minOneBatch);
     if (isNothing) return { ranges: [], byteCount: 0, startOffset: from, endOffset: from };
@@ -446,7 +417,7 @@ export class Log {
 
   /** Written batches from exactly `from` on. See findBatchRange. */
   batchRange(from: Offset, maxBytes: number, previous: BatchRange | null): BatchRange | null {
-    const request = { from, upTo: this.#queue.writtenOffset, maxBytes, previous };
+    const request = { from, upTo: this.#core.writtenOffset, maxBytes, previous };
     return findBatchRange(this.damage.intactFrom(from), this.#environment.scanner, request);
   }
 
@@ -480,7 +451,7 @@ export class Log {
     upTo: Offset,
     timestamp: TimestampMs | "largest",
   ): TimestampHit | null | Promise<TimestampHit | null> {
-    const bound = Math.min(upTo, this.#queue.writtenOffset) as Offset;
+    const bound = Math.min(upTo, this.#core.writtenOffset) as Offset;
     const from = this.localStartOffset;
     this.front.requirePresent(from);
     return recordByTime(this.#environment, this.#segments, from, bound, timestamp);
@@ -494,17 +465,8 @@ export class Log {
    */
   deleteRecordsBefore(offset: Offset): Offset {
     assert(offset <= this.stableOffset, "records beyond the high watermark deleted", offset);
-    this.#moveStart(offset);
-    return this.#logStartOffset;
-  }
-
-  #moveStart(offset: Offset): void {
-    if (offset <= this.#logStartOffset) return;
-    this.#logStartOffset = offset;
-    // An older history with the same epochs is not wrong, only longer, and cut when it is read: its file
-    // need not follow before the stop. To replace it takes two syncs, which others would wait for.
-    if (this.#epochs.truncateFromStart(offset)) this.#epochFile.lags = true;
-    this.progress.startMoved();
+    this.#core.moveStart(offset);
+    return this.#core.logStartOffset;
   }
 
   // Compaction
@@ -528,7 +490,8 @@ export class Log {
 
   /** Everything appended so far is durable when this resolves. Rejects with a DiskFault. */
   flush(): Promise<void> {
-    return andThen(this.written(), () => this.#commit.flush()) as Promise<void>;
+    if (this.isIdle) return Promise.resolve();
+    return andThen(this.written(), () => this.#core.commit.flush()) as Promise<void>;
   }
 
   /**
@@ -536,44 +499,50 @@ export class Log {
    * Rejects with the DiskFault that prevented it; the log is closed all the same.
    */
   async close(): Promise<void> {
-    assert(this.#state === "open", "closing a log that is closed", this.dir);
+    assert(this.isOpen, "closing a log that is closed", this.dir);
+    const core = this.#core;
+    if (core.pathInUse === null && core.isQuiet && this.upkeep.isTidy && !core.epochFileLags) {
+      this.#release(CLOSED);
+      return this.closeFiles();
+    }
+    const { aids, commit, epochFile, writer } = core.path;
     void this.written();
     this.#state = "closing";
     try {
       await this.#quiet();
-      await this.#writer.run(() => this.#epochFile.storeIfLagging());
+      await writer.run(() => epochFile.storeIfLagging());
       const hasFiles = !this.upkeep.isTidy && this.#segments.active !== null;
       if (hasFiles) {
-        await this.#writer.run(() => this.#aids.trim());
+        await writer.run(() => aids.trim());
         this.#segments.hurryDeletions();
       }
       await this.#segments.ended();
-      await this.#commit.flush();
+      await commit.flush();
       if (hasFiles) {
-        await this.#writer.run(() => this.#aids.keepProducers(this.#logStartOffset, true));
-        await this.#commit.flush();
+        await writer.run(() => aids.keepProducers(this.logStartOffset, true));
+        await commit.flush();
       }
     } catch (error) {
       // A full disk can still sync. Else a journal would keep this log's bytes, and never be retired.
-      this.#commit.touchDirectory(this.dir);
-      await this.#commit.flush().catch(ignore);
+      commit.touchDirectory(this.dir);
+      await commit.flush().catch(ignore);
       throw error;
     } finally {
       this.#release(CLOSED);
-      if (this.#writer.isBusy) await this.#writer.idle();
+      if (writer.isBusy) await writer.idle();
       this.closeFiles();
     }
   }
 
   async #quiet(): Promise<void> {
-    await this.#writer.idle();
+    await this.#core.pathInUse?.writer.idle();
     await this.#segments.ended();
     await attempt(() => this.#segments.active?.writeOut(), ignore);
   }
 
   /** Of a log that was withdrawn or discarded: resolves when no thread changes a name in its directory. */
   quiet(): Soon<void> {
-    const isAtWork = this.#writer.isBusy || this.#segments.retention !== null || this.#segments.isSwapping;
+    const isAtWork = this.#core.pathInUse?.writer.isBusy === true || !this.#segments.isQuiet;
     if (isAtWork || this.isPartlyInMemory) return this.#quiet();
   }
 
@@ -589,7 +558,7 @@ export class Log {
    */
   withdraw(): void {
     if (this.#state === "closed") return;
-    this.#commit.forgetAll();
+    this.#core.pathInUse?.commit.forgetAll();
     this.#release(new KafkaError(
       ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
       `${this.topic}-${this.partition} was deleted`,
@@ -603,14 +572,13 @@ export class Log {
   closeFiles(): void {
     assert(this.#state === "closed", "files of an open log closed", this.dir);
     this.#segments.close();
-    this.#files.close();
+    this.#core.pathInUse?.files.close();
   }
 
   #release(reason: KafkaError): void {
     this.#state = "closed";
-    this.#commit.fail(reason);
-    this.#segments.stop();
-    this.#writer.close(reason);
+    this.#watcher?.closed(this);
+    this.#core.close(reason);
   }
 }
 

@@ -63,6 +63,7 @@ export class LogCompaction {
     if (purgedBelow > 0) await this.notePurge(purgedBelow);
     while (segments.retention !== null) await segments.retention;
     if (!log.isOpen) return false;
+    log.activate();
     this.#parts.changes++;
     this.swapCount++;
     const swapped = segments.swap(old, cleaned, contentEnd, log.config.fileDeleteDelayMs);

@@ -5,10 +5,12 @@ import { type SegmentDamage, intactSegments } from "./damage.ts";
 import type { LogParts } from "./log_parts.ts";
 import { floorIndex } from "./read_planner.ts";
 
+const NO_DAMAGE: readonly SegmentDamage[] = [];
+
 /** Connects a log with the scrub: readers report suspicions, and no read returns what the scrub has found. */
 export class LogDamage {
   readonly #parts: LogParts;
-  #known: readonly SegmentDamage[] = [];
+  #known = NO_DAMAGE;
 
   constructor(parts: LogParts) {
     this.#parts = parts;

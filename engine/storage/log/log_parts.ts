@@ -1,3 +1,4 @@
+import type { Uuid } from "../../core/base/uuid.ts";
 import type { LogConfig } from "../../core/config/log_config.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import type { Soon } from "../../io/disk.ts";
@@ -7,10 +8,12 @@ import type { EpochHistory } from "./epoch_history.ts";
 import type { LogSegments } from "./log_segments.ts";
 import type { RecoveryAids } from "./recovery_aids.ts";
 import type { FrontedLog } from "./skipped_front.ts";
+import type { ProducerSnapshots } from "../producers/producer_snapshots.ts";
 import type { ProducerState } from "../producers/producer_state.ts";
 import type { LogPolicy } from "./log_policy.ts";
 import type { PartitionFiles } from "./partition_files.ts";
 import type { GroupCommit } from "./write/group_commit.ts";
+import type { LogProgress } from "./write/log_progress.ts";
 import type { LogWriter } from "./write/log_writer.ts";
 import type { WriteQueue } from "./write/write_queue.ts";
 
@@ -19,6 +22,9 @@ export interface LogParts {
   readonly log: LogState;
   readonly environment: LogEnvironment;
   readonly segments: LogSegments;
+  readonly snapshots: ProducerSnapshots;
+  readonly progress: LogProgress;
+  /** These six are of the WritePath, which reading one of them makes. Nobody keeps them across a wait. */
   readonly epochFile: EpochFile;
   readonly aids: RecoveryAids;
   readonly files: PartitionFiles;
@@ -33,6 +39,8 @@ export interface LogParts {
   changes: number;
   rollAtEnd(): Soon<void>;
   moveStart(offset: Offset): void;
+  /** A failed write has taken the log's end back. */
+  undone(error: Error): void;
 }
 
 /** The checkpoints that only a replica in a cluster needs. Each resolves when durable, or rejects with DiskFault. */
@@ -42,7 +50,8 @@ export interface ReplicaCheckpoints {
   persistPurgedBelow(offset: Offset): Promise<void>;
 }
 
-interface LogState extends FrontedLog {
+export interface LogState extends FrontedLog {
+  readonly topicId: Uuid;
   readonly topic: string;
   readonly partition: number;
   readonly config: LogConfig;
@@ -52,5 +61,9 @@ interface LogState extends FrontedLog {
   readonly logStartOffset: Offset;
   readonly logEndOffset: Offset;
   readonly recoveryPoint: Offset;
+  readonly isIdle: boolean;
+  readonly recovery: { readonly scannedSegments: number };
+  activate(): void;
+  closeIdleFiles(): void;
   flush(): Promise<void>;
 }

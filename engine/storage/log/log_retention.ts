@@ -15,6 +15,9 @@ export class LogRetention {
   readonly #tiering: LogTiering;
   readonly #front: LogFront;
   #expiredBelow = 0;
+  /** Of an idle log: nothing expires between these two times. A clock that is set back can expire segments too. */
+  #checkedMs = 0;
+  #outlookMs = 0;
 
   constructor(parts: LogParts, tiering: LogTiering, front: LogFront) {
     this.#parts = parts;
@@ -25,6 +28,15 @@ export class LogRetention {
   /** Retention has moved the start of a replica to this offset, maybe before it has deleted the segments. */
   get expiredBelow(): number {
     return this.#expiredBelow;
+  }
+
+  /** False: `enforce` has found nothing to delete by this time, and the log has been idle since. */
+  mayBeDue(nowMs: TimestampMs): boolean {
+    return nowMs >= this.#outlookMs || nowMs < this.#checkedMs;
+  }
+
+  forgetOutlook(): void {
+    this.#outlookMs = 0;
   }
 
   /** While retention runs, a segment's files may already have been renamed. */
@@ -60,12 +72,17 @@ export class LogRetention {
       return 0;
     }
     const wasOffloaded = isOffloaded(log.config);
-    const expired = yield* segments.countExpired(() => {
+    const { count: expired, nextMs } = yield* segments.countExpired(() => {
       const { config, logEndOffset, logStartOffset } = log;
       // Missing records may be newer than the segment after them, and the other replicas would follow this start.
       const limits = this.#front.missingBelow === null ? config : { ...config, retentionMs: -1 };
       return { config: withLocalRetention(limits), logEndOffset, logStartOffset, highWatermark, nowMs };
     });
+    if (expired === 0 && log.isIdle) {
+      this.#checkedMs = nowMs;
+      this.#outlookMs = nextMs;
+      log.closeIdleFiles();
+    }
     if (expired === 0 || !log.isOpen) return 0;
     const due = isOffloaded(log.config) ? yield* this.#countCopied(expired) : expired;
     if (due === 0 || !log.isOpen || wasOffloaded !== isOffloaded(log.config)) return 0;
@@ -78,6 +95,7 @@ export class LogRetention {
     if (movesFirst) yield* waitFor(this.#persistStart());
     else if (!wasOffloaded) yield* this.#noteSkipped(count);
     if (!log.isOpen) return 0;
+    log.activate();
     this.#parts.changes++;
     yield* segments.deleteOldest(count, log.config.fileDeleteDelayMs, () => {
       if (!wasOffloaded || !isOffloaded(log.config)) this.#parts.moveStart(segments.all[0]!.baseOffset);

@@ -35,7 +35,14 @@ export interface LogSegmentsOptions {
   readonly sealed: readonly SealedSegment[];
   readonly active: ActiveSegment | null;
   readonly snapshots: ProducerSnapshots;
-  readonly commit: GroupCommit;
+  /** An idle log has no group commit, and asking for it makes one. */
+  readonly writing: { readonly commit: GroupCommit };
+}
+
+export interface Expired {
+  readonly count: number;
+  /** Unless the log changes, no further segment expires before this time. */
+  readonly nextMs: number;
 }
 
 /** Of one segment, which is due when `remove` is called. */
@@ -54,8 +61,15 @@ interface HalfSwap {
   readonly delayMs: number;
 }
 
+const SETTINGS = new WeakMap<LogConfig, SegmentSettings>();
+
 /** What of a topic's configs a segment needs. */
 export function segmentSettings(config: LogConfig): SegmentSettings {
+  if (!SETTINGS.has(config)) SETTINGS.set(config, settingsOf(config));
+  return SETTINGS.get(config)!;
+}
+
+function settingsOf(config: LogConfig): SegmentSettings {
   const { indexIntervalBytes, preallocate, segmentBytes, segmentIndexBytes } = config;
   const { reserve: growth, syncsBeforeAck } = durabilityOf(config);
   const reserve = preallocate ? "segment" : growth;
@@ -79,7 +93,7 @@ export function segmentSettings(config: LogConfig): SegmentSettings {
 export class LogSegments {
   readonly #environment: LogEnvironment;
   readonly #dir: string;
-  readonly #commit: GroupCommit;
+  readonly #writing: LogSegmentsOptions["writing"];
   readonly #snapshots: ProducerSnapshots;
   #sealed: readonly SealedSegment[];
   #active: ActiveSegment | null;
@@ -105,11 +119,15 @@ export class LogSegments {
   constructor(options: LogSegmentsOptions) {
     this.#environment = options.environment;
     this.#dir = options.dir;
-    this.#commit = options.commit;
+    this.#writing = options.writing;
     this.#snapshots = options.snapshots;
     this.#sealed = options.sealed;
     this.#active = options.active;
     this.#all = this.#list();
+  }
+
+  get #commit(): GroupCommit {
+    return this.#writing.commit;
   }
 
   /** Null before the first append of a log that has no files yet. */
@@ -295,11 +313,13 @@ export class LogSegments {
   }
 
   /** How many of the oldest segments may go, as of the moment when the steps end. */
-  *countExpired(boundsNow: () => RetentionBounds & { readonly logEndOffset: Offset }): Steps<number> {
+  *countExpired(boundsNow: () => RetentionBounds & { readonly logEndOffset: Offset }): Steps<Expired> {
     const { disk } = this.#environment;
     const modifiedMs = new Map<ReadableSegment, number>();
-    while (!this.#isClosed) {
+    // Each count walks all segments, so each is followed by twice as many loads as the one before.
+    for (let loads = 1; !this.#isClosed; loads *= 2) {
       const unknown: ReadableSegment[] = [];
+      let lastAskedMs = Infinity;
       const bounds = boundsNow();
       const newestMs = (segment: ReadableSegment): TimestampMs => {
         const isLoaded = segment === this.#active || (segment as SealedSegment).knowsLargest;
@@ -311,16 +331,27 @@ export class LogSegments {
         const isAhead = isStored || (isStamped && timestamp > bounds.nowMs + STAMP_AHEAD_MS_MAX);
         const known = timestamp >= 0 && !isAhead ? timestamp : modifiedMs.get(segment);
         if (known === undefined) unknown.push(segment);
+        // Time alone can change which of the two counts.
+        lastAskedMs = isAhead ? -Infinity : known ?? Infinity;
         return (known ?? Infinity) as TimestampMs;
       };
       const count = countExpired(this.#retained(bounds.logEndOffset, newestMs), bounds);
       const [segment] = unknown;
-      if (segment === undefined) return count;
-      const sealed = this.#sealed.find((each) => each === segment);
-      if (sealed?.knowsLargest === false) yield* sealed.loadLargest(disk);
-      else modifiedMs.set(segment, (yield* step.stat(disk, segment.file.path))?.modifiedMs ?? Infinity);
+      if (segment === undefined) return { count, nextMs: lastAskedMs + bounds.config.retentionMs + 1 };
+      const at = this.#all.indexOf(segment);
+      if (this.#sealed[at]?.knowsLargest === false) {
+        for (const each of this.#sealed.slice(at, at + loads)) {
+          if (this.#isClosed || each.knowsLargest) continue;
+          // A fault in a later one is told only when retention gets that far.
+          yield* each === segment ? each.loadLargest(disk) : step.unlessDiskFault(each.loadLargest(disk));
+        }
+      } else {
+        for (const each of new Set([segment, ...this.#sealed.slice(at, at + loads)])) {
+          modifiedMs.set(each, (yield* step.stat(disk, each.file.path))?.modifiedMs ?? Infinity);
+        }
+      }
     }
-    return 0;
+    return { count: 0, nextMs: 0 };
   }
 
   #retained(logEndOffset: Offset, newestMs: (segment: ReadableSegment) => TimestampMs): RetainedSegment[] {
@@ -412,6 +443,19 @@ export class LogSegments {
   /** Until then no other change of the sealed segments but a roll. */
   get isSwapping(): boolean {
     return this.#swap !== null || this.#halfSwapped !== null;
+  }
+
+  /** `ended` has nothing to wait for, and no swap is half done. */
+  get isQuiet(): boolean {
+    return this.#retention === null && !this.isSwapping && this.#releases.size === 0;
+  }
+
+  /** For a log whose files are all fsynced, and that has no write path. Readers keep the handles that they hold. */
+  closeIdleFiles(): void {
+    this.#snapshots.close();
+    this.#active?.files.forgetIndexHandles();
+    this.#active?.files.closeIdle();
+    for (const segment of this.#sealed) segment.files.closeIdle();
   }
 
   /** Resolves when what goes on beside the loop has ended, however it did: a swap, files being trimmed. */

@@ -39,6 +39,11 @@ export class RecoveryAids {
     this.#parts = parts;
   }
 
+  /** A `checkpoint` waits for its fsync, and will use the writer afterwards. */
+  get isSyncingIndexes(): boolean {
+    return this.#isSyncingIndexes;
+  }
+
   /**
    * Writes index entries, fsyncs them off the event loop, and only then writes the producer snapshot. A snapshot within
    * the active segment implies that the index entries below it are durable.

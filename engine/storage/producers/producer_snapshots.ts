@@ -147,7 +147,7 @@ export class ProducerSnapshots {
     this.#checkpointed = snapshot.offset;
     if (before === null) return;
     this.#offsets = this.#offsets.filter((each) => each !== before);
-    const file = this.#written.get(before)!;
+    const file = this.#handleOf(before);
     this.#written.delete(before);
     yield* step.remove(file);
   }

@@ -12,6 +12,8 @@ export interface LogThresholds {
   readonly indexMapsMax: number;
   /** This many files share one sync of the file system. */
   readonly sharedSyncMin: number;
+  /** A log that has not changed for this long is idle, and gives up its write path. */
+  readonly idleAfterMs: number;
 }
 
 export const LOG_THRESHOLDS: LogThresholds = {
@@ -20,4 +22,5 @@ export const LOG_THRESHOLDS: LogThresholds = {
   patchBytesMax: 32 * 1024 * 1024,
   indexMapsMax: INDEX_MAPS_MAX,
   sharedSyncMin: SHARED_SYNC_MIN,
+  idleAfterMs: 2_000,
 };

@@ -250,6 +250,8 @@ export class SimulatedFile implements DiskFile {
     this.remove();
   }
 
+  closeIdle(): void {}
+
   close(): void {
     this.#isClosed = true;
   }

@@ -76,6 +76,8 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
   #recoveryPoint: Offset;
   #isJournaled = false;
   #failure: Error | null = null;
+  /** Lets `settle` notice what was touched while it ran. */
+  #touches = 0;
 
   constructor(options: GroupCommitOptions) {
     this.topicId = options.topicId;
@@ -112,6 +114,11 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
     return !this.isDirty && this.#inFlight === null && this.#failure === null;
   }
 
+  /** The files themselves have everything, so no journal needs this log. */
+  get isSettled(): boolean {
+    return this.isDurable && this.#files.size === 0 && this.syncedOffset === this.#queue.writtenOffset;
+  }
+
   get hasUnsyncedNames(): boolean {
     return this.#directories.size > 0 || (this.#inFlight?.directories.length ?? 0) > 0;
   }
@@ -123,6 +130,7 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
 
   /** A file or a name that the next sync must cover. */
   touchFile(file: DiskFile): void {
+    this.#touches++;
     this.#files.add(file);
     this.#mustReachFiles = true;
   }
@@ -134,6 +142,7 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
 
   /** A file beside the one that is appended to, which a recovery can make anew from that one. */
   touchDerived(file: DiskFile): void {
+    this.#touches++;
     this.#files.add(file);
   }
 
@@ -187,6 +196,7 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
    */
   async settle(): Promise<void> {
     const endOffset = this.#queue.writtenOffset;
+    const touches = this.#touches;
     const isWhole = !this.#mustReachFiles && this.#inFlight?.reachesFiles !== true;
     this.#addTailFile();
     const files = this.#files.union(this.#inFlight?.files ?? NO_FILES);
@@ -195,6 +205,8 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
     const directories = [...new Set([...this.#directories, ...(this.#inFlight?.directories ?? [])])];
     await synced(this.#options.syncer, { files, directories, tail: null, segment: this.#segment });
     if (isWhole && endOffset > this.#recoveryPoint) this.#recoveryPoint = endOffset;
+    const isUnchanged = touches === this.#touches && endOffset === this.#queue.writtenOffset;
+    if (isWhole && isUnchanged && this.isDurable) this.#files.clear();
   }
 
   /** The log goes away with all its files: none needs a sync any more. */

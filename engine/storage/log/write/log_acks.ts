@@ -39,6 +39,10 @@ export class LogAcks {
     return Math.max(this.#queue.syncedOffset, this.#stableFloor) as Offset;
   }
 
+  get hasWaiters(): boolean {
+    return this.#waiters.firstOffset !== Infinity;
+  }
+
   /** Null: the records may be acknowledged. An error: they never will be. */
   outcomeOf(endOffset: Offset, write: Write | null): Error | "pending" | null {
     if (write?.error != null) return write.error;

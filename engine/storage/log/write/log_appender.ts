@@ -45,12 +45,12 @@ export class LogAppender {
   readonly #writer: LogParts["writer"];
   readonly #roller: LogRoller;
 
-  constructor(parts: LogParts, roller: LogRoller) {
+  constructor(parts: LogParts, { queue, writer }: Pick<LogParts, "queue" | "writer">, roller: LogRoller) {
     this.#parts = parts;
     this.#log = parts.log;
     this.#environment = parts.environment;
-    this.#queue = parts.queue;
-    this.#writer = parts.writer;
+    this.#queue = queue;
+    this.#writer = writer;
     this.#roller = roller;
   }
 

@@ -5,20 +5,25 @@ import type { KnownPosition } from "../read_planner.ts";
 
 const NOWHERE: KnownPosition = { offset: -1 as Offset, file: null, position: 0 };
 
+interface ProgressingLog {
+  readonly producers: ProducerState;
+  activate(): void;
+}
+
 /** Tells a log's partition how far it can be read, and follows the high watermark that results. */
 export class LogProgress {
   /** Other replicas decide what is committed. Followers read what is written, so the listener hears of each write. */
   sharesCommits = false;
   /** Where the high watermark lies in its segment, when that is known. */
   committedPosition: KnownPosition = NOWHERE;
-  readonly #producers: ProducerState;
+  readonly #log: ProgressingLog;
   /** The ends of recent writes, oldest first. The high watermark will be one of them. */
   readonly #ends: KnownPosition[] = [];
   #stableOffset: Offset;
   #listener: (() => void) | null = null;
 
-  constructor(producers: ProducerState, stableOffset: Offset) {
-    this.#producers = producers;
+  constructor(log: ProgressingLog, stableOffset: Offset) {
+    this.#log = log;
     this.#stableOffset = stableOffset;
     this.commitTo(stableOffset);
   }
@@ -27,6 +32,7 @@ export class LogProgress {
   listen(listener: () => void): void {
     assert(this.#listener === null, "a log has one listener");
     this.#listener = listener;
+    this.#log.activate(); // the partition decides the high watermark from now on
   }
 
   startMoved(): void {
@@ -57,7 +63,8 @@ export class LogProgress {
   commitTo(highWatermark: Offset): void {
     const ends = this.#ends;
     while (ends.length > 0 && ends[0]!.offset <= highWatermark) this.committedPosition = ends.shift()!;
-    this.#producers.onHighWatermark(highWatermark);
+    this.#log.producers.onHighWatermark(highWatermark);
+    this.#log.activate();
   }
 
   close(): void {

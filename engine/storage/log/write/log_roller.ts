@@ -18,12 +18,12 @@ export class LogRoller {
   readonly #queue: LogParts["queue"];
   readonly #writer: LogParts["writer"];
 
-  constructor(parts: LogParts) {
+  constructor(parts: LogParts, { queue, writer }: Pick<LogParts, "queue" | "writer">) {
     this.#parts = parts;
     this.#log = parts.log;
     this.#environment = parts.environment;
-    this.#queue = parts.queue;
-    this.#writer = parts.writer;
+    this.#queue = queue;
+    this.#writer = writer;
   }
 
   /** Directory, segment and epoch for a batch that starts at `baseOffset`. A fault leaves no trace. */

@@ -1,3 +1,4 @@
+import { assert } from "../../../core/base/assert.ts";
 import { INT64_MAX } from "../../../core/base/int64.ts";
 import { probe } from "../../../core/base/probes.ts";
 import { durabilityOf } from "../../../core/config/durability.ts";
@@ -7,7 +8,7 @@ import type { Offset, TimestampMs } from "../../../core/model/offsets.ts";
 import { ignore } from "../../../io/async/wait.ts";
 import type { Cancel } from "../../../io/clock.ts";
 import type { Soon } from "../../../io/disk.ts";
-import { inOrder, runSoon, waitFor } from "../../../io/file_steps.ts";
+import { inOrder, runSoon, unlessDiskFault, waitFor } from "../../../io/file_steps.ts";
 import type { Steps, Stop } from "../../../io/file_steps.ts";
 import type { ProducerBatch, ProducerState } from "../../producers/producer_state.ts";
 import { NO_ACCOUNTS } from "../../segment/active_segment.ts";
@@ -21,7 +22,7 @@ import type { GroupCommit } from "./group_commit.ts";
 import type { JointCommit, JointMember } from "./joint_commit.ts";
 import { jointEntryOf, prepareJointPart } from "./joint_part.ts";
 import { LogAcks } from "./log_acks.ts";
-import { LogProgress } from "./log_progress.ts";
+import type { LogProgress } from "./log_progress.ts";
 import { isWorthWriting, needsFsync, routeOf } from "./route.ts";
 import { NO_PIECES, endTask, newTask } from "./write.ts";
 import type { Job, Write } from "./write.ts";
@@ -40,6 +41,7 @@ export interface LogWriterParts {
   readonly segments: LogSegments;
   readonly producers: ProducerState;
   readonly epochs: EpochHistory;
+  readonly progress: LogProgress;
   /** See RecoveryAids. */
   readonly remember: () => Steps;
   /** The log's end has moved back, and no offset has been assigned again yet. */
@@ -82,19 +84,34 @@ export class LogWriter implements StagedTail, JointMember, Stop {
   #awaitsEndOfTick = false;
   #flushTimer: Cancel | null = null;
   /** What it would cost recovery to scan all that follows the last producer snapshot. */
-  #unrememberedBytes = 0;
+  #unrememberedBytes: number;
+  #isReleased = false;
 
-  constructor(parts: LogWriterParts, config: LogConfig) {
+  constructor(parts: LogWriterParts, config: LogConfig, unrememberedBytes: number) {
+    this.#unrememberedBytes = unrememberedBytes;
     this.#parts = parts;
     this.#queue = parts.queue;
     this.#config = config;
     this.#queuedEpochs = parts.epochs.entries;
     this.acks = new LogAcks(parts.queue, parts.commit, durabilityOf(config).syncsBeforeAck);
-    this.progress = new LogProgress(parts.producers, this.acks.stableOffset);
+    this.progress = parts.progress;
   }
 
   get isBusy(): boolean {
     return this.#running !== null || this.#queue.isBusy;
+  }
+
+  /** It has no work, timer or waiter. */
+  get isQuiet(): boolean {
+    const isDue = this.#awaitsEndOfTick || this.#flushTimer !== null;
+    return this.#running === null && this.#queue.isEmpty && !isDue && !this.acks.hasWaiters;
+  }
+
+  /** Another writer continues the log. Returns the `unrememberedBytes` for it. */
+  release(): number {
+    assert(this.isQuiet, "a writer with work is released");
+    this.#isReleased = true;
+    return this.#unrememberedBytes;
   }
 
   configure(config: LogConfig): void {
@@ -170,6 +187,7 @@ export class LogWriter implements StagedTail, JointMember, Stop {
   }
 
   #open(joint: JointCommit | null): Write {
+    assert(!this.#isReleased, "a released writer appends");
     const segment = this.#parts.segments.newest!;
     const { endOffset } = this.#queue;
     const write: Write = {
@@ -201,6 +219,7 @@ export class LogWriter implements StagedTail, JointMember, Stop {
     const intervals = Math.max(1, producers.size / PRODUCERS_PER_INTERVAL);
     const remembers = this.#unrememberedBytes > intervals * environment.unrememberedBytesMax;
     if (remembers) this.#unrememberedBytes = 0;
+    // Without the snapshot, the next start scans the batches.
     const snapshot = remembers ? unlessDiskFault(remember()) : null;
     write.accounts = write.segment.accounts();
     this.#queuedEpochs = epochs.entries;
@@ -255,6 +274,7 @@ export class LogWriter implements StagedTail, JointMember, Stop {
   }
 
   #runTask(steps: Steps, isEssential: boolean): Soon<void> {
+    assert(!this.#isReleased, "a released writer runs a task");
     if (this.reason !== null) throw this.reason;
     const task = newTask(steps, isEssential);
     this.#queue.add(task);
@@ -434,14 +454,5 @@ export class LogWriter implements StagedTail, JointMember, Stop {
     this.syncFailed(reason);
     this.#cancel(jobs, reason);
     this.progress.close();
-  }
-}
-
-/** For a producer snapshot: the batches are written, and without it the next start scans them. */
-function* unlessDiskFault(steps: Steps): Steps {
-  try {
-    yield* steps;
-  } catch (error) {
-    if (!(error instanceof DiskFault)) throw error;
   }
 }

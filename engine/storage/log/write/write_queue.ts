@@ -62,6 +62,10 @@ export class WriteQueue {
     return this.#jobs.length > this.#writtenCount;
   }
 
+  get isEmpty(): boolean {
+    return this.#staged === null && this.#jobs.length === 0;
+  }
+
   /** A write is in the stage "written". */
   get hasWritten(): boolean {
     return this.#writtenCount > this.#syncingCount;
