@@ -263,9 +263,12 @@ export class DirectoryUpkeep {
 
   /** The same for one log, at a cost that does not grow with the number of open logs. */
   persistLogStart(log: Log): Promise<void> {
-    if (this.#options.environment.hasPeers || !log.isOpen) return this.persistLogStarts();
+    if (!log.isOpen) return this.persistLogStarts();
+    const { checkpoints, environment } = this.#options;
     this.#noteLogStart(log);
-    return this.#options.checkpoints.overwriteLogStarts();
+    if (!environment.hasPeers) return checkpoints.overwriteLogStarts();
+    this.#noteHighWatermark(log);
+    return checkpoints.persistLogStarts();
   }
 
   /** Takes down all offsets of a log that was closed, for the checkpoints of a clean stop. */

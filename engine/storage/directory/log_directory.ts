@@ -168,7 +168,7 @@ export class LogDirectory {
     });
     const journalEnds = this.#replayJournal(options.nodeDirs);
     const note = readRunNote(this.#disk, this.dir, lock);
-    this.#checkpoints = new DirectoryCheckpoints(this.#disk, this.dir, this.#logger);
+    this.#checkpoints = new DirectoryCheckpoints(this.#disk, this.dir, this.#logger, this.#environment.clock);
     const marker = this.#takeMarker();
     this.#lastRun = { ...note, isFormatted: state.meta !== null, hasCleanMarker: marker !== null };
     this.#runEnd = runEndOf({ ...this.#lastRun, isOfLastEpoch: false });

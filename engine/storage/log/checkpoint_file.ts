@@ -21,60 +21,104 @@ export const OFFSET_CHECKPOINT_FILES: readonly string[] = [
   CLEANER_FILE,
 ];
 
-/** One offset for each of many partitions: the content of one of the four files above. */
+/** A change formats this many lines again. */
+const PAGE_LINES = 256;
+
+interface TopicLines {
+  readonly name: string;
+  /** By partition; sparse. */
+  readonly lines: (number | undefined)[];
+  count: number;
+}
+
+/**
+ * One offset for each of many partitions: the content of one of the four files above. The lines have no order. They
+ * are kept in columns, and their text in pages, so that a change costs the same in a file of any size.
+ */
 export class OffsetCheckpoint {
-  readonly #topics = new Map<string, Map<number, Offset>>();
-  /** The lines of topics that did not change since they were last written: of most, where there are many. */
-  readonly #texts = new Map<string, string>();
-  #size = 0;
+  readonly #byName = new Map<string, TopicLines>();
+  readonly #topics: TopicLines[] = [];
+  readonly #partitions: number[] = [];
+  readonly #offsets: Offset[] = [];
+  /** Null: it has changed since it was formatted. */
+  readonly #pages: (Uint8Array | null)[] = [];
 
   get size(): number {
-    return this.#size;
+    return this.#offsets.length;
   }
 
   get(topic: string, partition: number): Offset | undefined {
-    return this.#topics.get(topic)?.get(partition);
+    const line = this.#byName.get(topic)?.lines[partition];
+    return line === undefined ? undefined : this.#offsets[line];
   }
 
-  set(topic: string, partition: number, offset: Offset): void {
-    let partitions = this.#topics.get(topic);
-    if (partitions === undefined) this.#topics.set(topic, (partitions = new Map()));
-    if (!partitions.has(partition)) this.#size++;
-    partitions.set(partition, offset);
-    this.#texts.delete(topic);
+  set(name: string, partition: number, offset: Offset): void {
+    let topic = this.#byName.get(name);
+    if (topic === undefined) this.#byName.set(name, (topic = { name, lines: [], count: 0 }));
+    const line = topic.lines[partition];
+    if (line === undefined) topic.count++;
+    this.#put(line ?? this.size, topic, partition, offset);
   }
 
-  delete(topic: string, partition: number): void {
-    const partitions = this.#topics.get(topic);
-    if (partitions === undefined || !partitions.delete(partition)) return;
-    this.#size--;
-    this.#texts.delete(topic);
-    if (partitions.size === 0) this.#topics.delete(topic);
+  /** The last line takes the place of the deleted one. */
+  delete(name: string, partition: number): void {
+    const topic = this.#byName.get(name);
+    const line = topic?.lines[partition];
+    if (topic === undefined || line === undefined) return;
+    const last = [this.#topics.pop()!, this.#partitions.pop()!, this.#offsets.pop()!] as const;
+    if (line < this.size) this.#put(line, ...last);
+    this.#pages[Math.floor(this.size / PAGE_LINES)] = null;
+    this.#pages.length = Math.ceil(this.size / PAGE_LINES);
+    topic.lines[partition] = undefined;
+    if (--topic.count === 0) this.#byName.delete(name);
   }
 
-  /** For each topic its lines, `topic partition offset` each. */
-  *texts(): Generator<string, void, undefined> {
-    for (const [topic, partitions] of this.#topics) {
-      let text = this.#texts.get(topic);
-      if (text === undefined) {
-        text = Array.from(partitions, ([partition, offset]) => `${topic} ${partition} ${offset}`).join("\n");
-        this.#texts.set(topic, text);
-      }
-      yield text;
+  #put(line: number, topic: TopicLines, partition: number, offset: Offset): void {
+    topic.lines[partition] = line;
+    this.#topics[line] = topic;
+    this.#partitions[line] = partition;
+    this.#offsets[line] = offset;
+    this.#pages[Math.floor(line / PAGE_LINES)] = null;
+  }
+
+  /** Formats the pages that have changed, one for each step. The content may change between two steps. */
+  *formatChanged(): Generator<void, void, undefined> {
+    for (let page = this.#pages.indexOf(null); page >= 0; page = this.#pages.indexOf(null, page + 1)) {
+      this.#format(page);
+      yield;
     }
+  }
+
+  /** All lines, `topic partition offset` each. */
+  pages(): Uint8Array[] {
+    return this.#pages.map((bytes, page) => bytes ?? this.#format(page));
+  }
+
+  #format(page: number): Uint8Array {
+    const end = Math.min(this.size, (page + 1) * PAGE_LINES);
+    let text = "";
+    for (let line = page * PAGE_LINES; line < end; line++) {
+      text += `${this.#topics[line]!.name} ${this.#partitions[line]} ${this.#offsets[line]}\n`;
+    }
+    return (this.#pages[page] = Buffer.from(text));
   }
 
   /** Those for which `test` holds. */
   filter(test: (entry: CheckpointEntry) => boolean): CheckpointEntry[] {
     const found: CheckpointEntry[] = [];
-    for (const entry of this) if (test(entry)) found.push(entry);
+    for (let line = 0; line < this.size; line++) {
+      const entry = this.#entryAt(line);
+      if (test(entry)) found.push(entry);
+    }
     return found;
   }
 
   *[Symbol.iterator](): Generator<CheckpointEntry, void, undefined> {
-    for (const [topic, partitions] of this.#topics) {
-      for (const [partition, offset] of partitions) yield { topic, partition, offset };
-    }
+    for (let line = 0; line < this.size; line++) yield this.#entryAt(line);
+  }
+
+  #entryAt(line: number): CheckpointEntry {
+    return { topic: this.#topics[line]!.name, partition: this.#partitions[line]!, offset: this.#offsets[line]! };
   }
 }
 
@@ -124,5 +168,5 @@ function parseWithReasons(bytes: Uint8Array): Parsed<OffsetCheckpoint> {
 }
 
 export function formatOffsetCheckpoint(checkpoint: OffsetCheckpoint): Uint8Array {
-  return formatCheckpointLines([...checkpoint.texts()], checkpoint.size);
+  return Buffer.concat([formatCheckpointLines([], checkpoint.size), ...checkpoint.pages()]);
 }

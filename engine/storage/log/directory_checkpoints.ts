@@ -1,4 +1,6 @@
-import type { Disk } from "../../io/disk.ts";
+import { Turn } from "../../io/async/turn.ts";
+import type { Clock } from "../../io/clock.ts";
+import type { Disk, Soon } from "../../io/disk.ts";
 import type { Logger } from "../../io/logger.ts";
 import { withFile } from "../../io/with_file.ts";
 import { DiskFault } from "../../core/model/errors.ts";
@@ -44,6 +46,7 @@ export class DirectoryCheckpoints {
   readonly #disk: Disk;
   readonly #dir: string;
   readonly #logger: Logger;
+  readonly #clock: Clock | null;
   readonly #recoveryPoints: CheckpointFile;
   readonly #logStarts: CheckpointFile;
   readonly #highWatermarks: CheckpointFile;
@@ -57,7 +60,9 @@ export class DirectoryCheckpoints {
   readonly #forgottenAt = new Map<string, number>();
   #settled = 0;
 
-  constructor(disk: Disk, dir: string, logger: Logger) {
+  /** Without a clock, a file is formatted in one go. */
+  constructor(disk: Disk, dir: string, logger: Logger, clock: Clock | null = null) {
+    this.#clock = clock;
     this.#disk = disk;
     this.#dir = dir;
     this.#logger = logger;
@@ -272,6 +277,8 @@ export class DirectoryCheckpoints {
     for (const file of this.#files()) {
       await file.writing;
       if (!file.isStale) continue;
+      await this.#formatChanged(file);
+      await file.writing;
       file.stored = null;
       this.#disk.replaceFile(file.path, formatOffsetCheckpoint(file.content));
       file.isStale = false;
@@ -314,8 +321,19 @@ export class DirectoryCheckpoints {
     return file.writing;
   }
 
+  #formatChanged({ content }: CheckpointFile): Soon<void> {
+    if (this.#clock === null) return;
+    const [turn, pages] = [new Turn(this.#clock), content.formatChanged()];
+    const goOn = (): Soon<void> => {
+      while (pages.next().done !== true) if (turn.isOver) return turn.next().then(goOn);
+    };
+    return goOn();
+  }
+
   async #write(file: CheckpointFile, mayOverwrite: boolean): Promise<void> {
     const { path, stored } = file;
+    const formatting = this.#formatChanged(file);
+    if (formatting !== undefined) await formatting;
     const bytes = formatOffsetCheckpoint(file.content);
     file.stored = null;
     try {

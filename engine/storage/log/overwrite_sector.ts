@@ -53,10 +53,11 @@ export function readUntorn(disk: Disk, path: string): Uint8Array | null {
 export function changedSector(stored: Uint8Array, next: Uint8Array): number | null {
   if (stored.length !== next.length) return null;
   let found: number | null = null;
-  for (let at = 0; at < next.length; at++) {
-    if (stored[at] === next[at]) continue;
-    const start = at - (at % SECTOR_BYTES);
-    if (found !== null && found !== start) return null;
+  const bytes = Buffer.from(next.buffer, next.byteOffset, next.length);
+  for (let start = 0; start < next.length; start += SECTOR_BYTES) {
+    const end = Math.min(next.length, start + SECTOR_BYTES);
+    if (bytes.compare(stored, start, end, start, end) === 0) continue;
+    if (found !== null) return null;
     found = start;
   }
   return found ?? 0;

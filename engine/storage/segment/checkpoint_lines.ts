@@ -48,7 +48,7 @@ export function parseCheckpointLines(bytes: Uint8Array, fieldCount: number): Par
   return parsed(rest);
 }
 
-/** `count`: of lines, where a text holds several. */
+/** `count`: of lines, where the caller appends some itself. */
 export function formatCheckpointLines(texts: readonly string[], count = texts.length): Uint8Array {
   return toBytes.encode([String(VERSION), String(count), ...texts, ""].join("\n"));
 }

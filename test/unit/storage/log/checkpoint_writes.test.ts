@@ -1,9 +1,12 @@
 import { expect, test } from "bun:test";
 import type { Offset } from "../../../../engine/core/model/offsets.ts";
+import { SLICE_MS } from "../../../../engine/io/async/turn.ts";
 import { SILENT_LOGGER } from "../../../../engine/io/logger.ts";
+import { OffsetCheckpoint, formatOffsetCheckpoint } from "../../../../engine/storage/log/checkpoint_file.ts";
 import { DirectoryCheckpoints } from "../../../../engine/storage/log/directory_checkpoints.ts";
 import { DATA, formattedDisk } from "../../../support/directory_harness.ts";
 import { microtasks } from "../../../support/log_harness.ts";
+import { SlowClock } from "../../../support/slow_clock.ts";
 
 test("callers that share a write of a checkpoint file all wait for it", async () => {
   const disk = formattedDisk();
@@ -25,4 +28,40 @@ test("callers that share a write of a checkpoint file all wait for it", async ()
   }
   await Promise.all([first, ...later]);
   expect(persisted).toEqual([7, 7, 7]);
+});
+
+test("a large checkpoint file is formatted in slices, and a change formats only its own lines again", async () => {
+  const [disk, clock] = [formattedDisk(), new SlowClock()];
+  const checkpoints = new DirectoryCheckpoints(disk, DATA, SILENT_LOGGER, clock);
+  for (let partition = 0; partition < 5_000; partition++) checkpoints.setRecoveryPoint("t", partition, 1 as Offset);
+  clock.stepMs = SLICE_MS;
+  const turnsOf = async (offset: number): Promise<number> => {
+    let turns = 0;
+    await clock.finish(checkpoints.persistRecoveryPoint("t", 9, offset as Offset), () => turns++);
+    expect(new DirectoryCheckpoints(disk, DATA, SILENT_LOGGER).of("t", 9).recoveryPoint).toBe(offset as Offset);
+    return turns;
+  };
+  expect(await turnsOf(2)).toBeGreaterThanOrEqual(20);
+  expect(await turnsOf(3)).toBe(2);
+});
+
+test("a checkpoint file has the entries of a map after any changes", () => {
+  const [checkpoint, model] = [new OffsetCheckpoint(), new Map<string, number>()];
+  let seed = 1;
+  const below = (count: number): number => (seed = (seed * 48_271) % 0x7fff_ffff) % count;
+  for (let step = 1; step <= 12_000; step++) {
+    const [topic, partition] = [`t${below(40)}`, below(30)];
+    if (below(10) < (step <= 6_000 ? 8 : 1)) {
+      checkpoint.set(topic, partition, step as Offset);
+      model.set(`${topic} ${partition}`, step);
+    } else {
+      checkpoint.delete(topic, partition);
+      model.delete(`${topic} ${partition}`);
+    }
+    if (step % 50 !== 0) continue;
+    const [version, count, ...lines] = Buffer.from(formatOffsetCheckpoint(checkpoint)).toString().split("\n");
+    expect([version, count, lines.pop()]).toEqual(["0", String(model.size), ""]);
+    expect(lines.sort()).toEqual(Array.from(model, (entry) => entry.join(" ")).sort());
+    expect(checkpoint.get(topic, partition) as number | undefined).toBe(model.get(`${topic} ${partition}`));
+  }
 });
