@@ -4,6 +4,8 @@
  */
 import { assert } from "../core/base/assert.ts";
 import { DiskFault, KafkaError } from "../core/model/errors.ts";
+import { endOfTick } from "./async/turn.ts";
+import type { Clock } from "./clock.ts";
 import type { Disk, DiskFile, PathFacts, Soon } from "./disk.ts";
 
 export interface Step<Result = unknown> {
@@ -113,6 +115,14 @@ export function waitFor<Result>(work: Soon<Result>): Steps<Result> {
     return work;
   };
   return step(now, () => work);
+}
+
+/** Lets the event loop do other work between two parts of a long computation. */
+export function pause(clock: Clock): Steps {
+  return step(
+    () => {},
+    () => endOfTick(clock),
+  );
 }
 
 export function create(file: DiskFile, ifThere: "refuse" | "keep"): Steps {

@@ -18,6 +18,7 @@ const SEEDS_MIN: Readonly<Record<Probe, number>> = {
   "write-behind out of memory": FULL,
   "batch written without staging": SHORT,
   "producer snapshot between checkpoints": SHORT,
+  "producer snapshot is encoded in slices": SHORT,
   "idle log is written again": SHORT,
   "index cache evicts a map": SHORT,
   "logs share a file system sync": SHORT,

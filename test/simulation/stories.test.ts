@@ -21,7 +21,7 @@ test("the consume-transform-produce loop commits transactions", async () => {
   expect(transforms).toBeGreaterThan(0);
 }, 120_000);
 
-test.each(["idle log is written again"] as const)(
+test.each(["idle log is written again", "producer snapshot is encoded in slices"] as const)(
   "the drawn thresholds lead to the probe: %s",
   async (probe) => {
     let isReached = false;

@@ -38,6 +38,7 @@ export function drawTuning(world: World): Tuning {
     patchBytesMax: [DEFAULT, DEFAULT, 0],
     indexMapsMax: [DEFAULT, 2],
     sharedSyncMin: [DEFAULT, DEFAULT, 4],
+    producersPerSlice: [DEFAULT, 1],
     idleAfterMs: [DEFAULT, 30, 200],
   });
   return {

@@ -11,6 +11,7 @@ import type { DirectorySettings } from "../../engine/storage/directory/directory
 import type { Log } from "../../engine/storage/log/log.ts";
 import { LogDirectory } from "../../engine/storage/directory/log_directory.ts";
 import { createLogEnvironment } from "../../engine/storage/segment/log_environment.ts";
+import type { LogThresholds } from "../../engine/storage/segment/log_thresholds.ts";
 import { FileSyncer } from "../../engine/storage/segment/syncer.ts";
 import { formatMetaProperties } from "../../engine/storage/directory/meta_properties.ts";
 import { LOG_CONFIG_DEFAULTS } from "../../engine/core/config/log_config.ts";
@@ -41,6 +42,7 @@ export interface DirectoryOpening {
   readonly settings?: Partial<DirectorySettings>;
   readonly expected?: { readonly clusterId: string | null; readonly nodeId: number | null };
   readonly dir?: string;
+  readonly thresholds?: Partial<LogThresholds>;
   /** Logs that want a sync in one tick share it, however few they are. */
   readonly sharesSyncs?: boolean;
   /** Logs share a journal. Absent: each syncs its own files. */
@@ -58,12 +60,12 @@ let uuids = 0;
 export function openDirectory(opening: DirectoryOpening): OpenedDirectory {
   const clock = opening.clock ?? new ManualClock(NOW);
   const random = { below: () => 0, uuid: () => topicIdOf(`u${uuids++}`) };
-  const { disk, journal: settings } = opening;
+  const { disk, journal: settings, thresholds = {} } = opening;
   const dir = opening.dir ?? DATA;
   const syncer = settings !== undefined
     ? { syncer: new Journal({ disk, dir, clock, random, settings }) }
     : opening.sharesSyncs === true ? { syncer: new FileSyncer(disk, clock, 0) } : {};
-  const environment = createLogEnvironment({ disk, clock, random, codecs, ...syncer });
+  const environment = createLogEnvironment({ disk, clock, random, codecs, thresholds, ...syncer });
   const directory = LogDirectory.open({
     dir,
     environment,

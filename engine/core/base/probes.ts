@@ -10,6 +10,7 @@ export type Probe =
   | "write-behind out of memory"
   | "batch written without staging"
   | "producer snapshot between checkpoints"
+  | "producer snapshot is encoded in slices"
   | "idle log is written again"
   | "index cache evicts a map"
   | "logs share a file system sync"

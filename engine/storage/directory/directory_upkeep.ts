@@ -1,4 +1,5 @@
 import type { Uuid } from "../../core/base/uuid.ts";
+import { ignore } from "../../io/async/wait.ts";
 import type { Cancel } from "../../io/clock.ts";
 import type { Soon } from "../../io/disk.ts";
 import { andThen, attempt } from "../../io/file_steps.ts";
@@ -136,7 +137,7 @@ export class DirectoryUpkeep {
 
   start(source: PartitionSource): void {
     this.#source = source;
-    const { settings, space, checkpoints, logs } = this.#options;
+    const { settings, space, checkpoints } = this.#options;
     const { clock, hasPeers, thresholds } = this.#options.environment;
     space.look();
     this.#every(thresholds.idleAfterMs, () => this.#once("idle logs", () => this.#findIdleLogs()));
@@ -166,11 +167,7 @@ export class DirectoryUpkeep {
       }),
     );
     this.#every(settings.producerExpirationIntervalMs, () =>
-      this.#once("producer expiration", () =>
-        this.#work.run(logs.maybeWithProducers(), (log) => {
-          log.producers.expire(log.expiryMs);
-          if (log.isIdle) logs.idled(log);
-        })),
+      this.#once("producer expiration", () => this.#work.run(this.#expireProducers(), ignore)),
     );
     this.#timers.push(
       clock.after(settings.retentionFirstCheckMs, () => {
@@ -213,6 +210,14 @@ export class DirectoryUpkeep {
       await this.#forActiveLogs((log) => this.#noteRecoveryPoint(log));
       await this.#options.checkpoints.writeRecoveryPoints();
     });
+  }
+
+  *#expireProducers(): Generator<unknown, void, undefined> {
+    const { logs } = this.#options;
+    for (const log of logs.maybeWithProducers()) {
+      yield* log.producers.expire(log.expiryMs);
+      if (log.isIdle) logs.idled(log);
+    }
   }
 
   async #findIdleLogs(): Promise<void> {

@@ -14,7 +14,7 @@ import { ActiveSegment, SEGMENT_OFFSET_SPAN_MAX } from "../segment/active_segmen
 import type { SegmentSettings } from "../segment/active_segment.ts";
 import type { GroupCommit } from "./write/group_commit.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
-import type { EncodedSnapshot, ProducerSnapshots } from "../producers/producer_snapshots.ts";
+import type { FrozenProducers, ProducerSnapshots } from "../producers/producer_snapshots.ts";
 import type { ProducerState } from "../producers/producer_state.ts";
 import { countExpired } from "./retention.ts";
 import type { RetainedSegment, RetentionBounds } from "./retention.ts";
@@ -228,10 +228,10 @@ export class LogSegments {
    * the next sync covers both files and the directory, nothing in it is acknowledged in mode "commit".
    */
   roll(producers: ProducerState): Steps {
-    return this.#roll(this.#snapshots.encodeFinal(producers));
+    return this.#roll(this.#snapshots.freezeFinal(producers));
   }
 
-  *#roll(producers: EncodedSnapshot): Steps {
+  *#roll(producers: FrozenProducers): Steps {
     const active = this.#active!;
     if (active.sizeBytes === 0) return yield* this.#replaceEmpty(active);
     yield* this.#keepFirstName(active);

@@ -146,17 +146,16 @@ class LogRecovery {
 
   constructor(options: RecoveryOptions) {
     this.#options = options;
-    const { disk, hasPeers, producerExpirationMs } = options.environment;
+    const { disk, producerExpirationMs } = options.environment;
     this.#listing = settleFiles(disk, options.dir, (names) => this.#requireSegments(names));
     this.#notes.push(...this.#listing.notes);
     this.#namesChanged = this.#listing.changed;
     this.#producers = new ProducerState(producerExpirationMs);
     this.#snapshots = new ProducerSnapshots(
-      disk,
+      options.environment,
       options.dir,
       this.#listing.snapshotOffsets,
       scans().crc32c,
-      hasPeers,
     );
     this.#rememberedUpTo = options.runEnd === "killed" ? this.#snapshots.newestWhole() : null;
     this.#epochs = this.#loadEpochs();
@@ -499,7 +498,7 @@ class LogRecovery {
   }
 
   #takeSnapshot(): void {
-    const file = runNow(this.#snapshots.take(this.#snapshots.encodeFinal(this.#producers)));
+    const file = runNow(this.#snapshots.take(this.#snapshots.freezeFinal(this.#producers)));
     if (file === null) return;
     this.#writtenFiles.push(file);
     this.#namesChanged = true;

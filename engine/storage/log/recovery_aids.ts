@@ -2,7 +2,7 @@ import { probe } from "../../core/base/probes.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { unattended } from "../../io/file_steps.ts";
 import type { Steps } from "../../io/file_steps.ts";
-import type { EncodedSnapshot, ProducerSnapshots } from "../producers/producer_snapshots.ts";
+import type { FrozenProducers, ProducerSnapshots } from "../producers/producer_snapshots.ts";
 import type { ProducerState } from "../producers/producer_state.ts";
 import type { ActiveSegment } from "../segment/active_segment.ts";
 import { synced } from "../segment/syncer.ts";
@@ -53,7 +53,7 @@ export class RecoveryAids {
     return this.#checkpoint(this.#parts.epochFile.storeIfLacking(), snapshot);
   }
 
-  *#checkpoint(storeEpochs: Steps, snapshot: EncodedSnapshot | null): Steps {
+  *#checkpoint(storeEpochs: Steps, snapshot: FrozenProducers | null): Steps {
     yield* storeEpochs;
     if (snapshot === null) return;
     const active = this.#parts.segments.active!;
@@ -61,7 +61,7 @@ export class RecoveryAids {
     unattended(this.#syncThenSnapshot(active, snapshot));
   }
 
-  async #syncThenSnapshot(active: ActiveSegment, snapshot: EncodedSnapshot): Promise<void> {
+  async #syncThenSnapshot(active: ActiveSegment, snapshot: FrozenProducers): Promise<void> {
     const { dir, segments, snapshots, syncer, writer } = this.#parts;
     const { offsetIndex, timeIndex } = active.files;
     this.#isSyncingIndexes = true;
@@ -82,7 +82,7 @@ export class RecoveryAids {
     return this.#remember(this.#parts.epochFile.storeIfLacking(), this.#snapshotAbove(0 as Offset));
   }
 
-  *#remember(storeEpochs: Steps, snapshot: EncodedSnapshot | null): Steps {
+  *#remember(storeEpochs: Steps, snapshot: FrozenProducers | null): Steps {
     const { commit, segments, snapshots } = this.#parts;
     yield* storeEpochs;
     if (snapshot === null) return;
@@ -94,10 +94,10 @@ export class RecoveryAids {
     yield* snapshots.checkpoint(snapshot);
   }
 
-  #snapshotAbove(offset: Offset): EncodedSnapshot | null {
+  #snapshotAbove(offset: Offset): FrozenProducers | null {
     const { producers, segments, snapshots } = this.#parts;
     const isWithin = producers.endOffset > Math.max(offset, segments.newest?.baseOffset ?? Infinity);
-    return isWithin ? snapshots.encode(producers, true) : null;
+    return isWithin ? snapshots.freeze(producers) : null;
   }
 
   /** Trims the log and indexes as for a shutdown; appends may still follow. Requires that no write is pending. */
@@ -119,7 +119,7 @@ export class RecoveryAids {
     const { commit, dir, producers, snapshots } = this.#parts;
     const { endOffset } = producers;
     if (endOffset <= logStartOffset || this.#isSoonReplayed) return;
-    const snapshot = snapshots.encodeFinal(producers);
+    const snapshot = snapshots.freezeFinal(producers);
     yield* isFinal ? snapshots.take(snapshot) : snapshots.checkpoint(snapshot);
     const file = snapshots.writtenFile(endOffset);
     if (file === undefined) return;

@@ -46,6 +46,8 @@ export class ProducerEntry {
   currentTxnFirstOffset: Offset;
   /** The undo record of the last write that changed it. */
   changedIn: ProducerUndo | null = null;
+  /** See ProducerState.freeze. */
+  generation = 0;
   #window: number[] = [];
 
   constructor(
@@ -97,6 +99,11 @@ export class ProducerEntry {
   /** What the next batch of the same epoch must start with: 0 when the window is empty. */
   get nextSequence(): number {
     return this.#window.length === 0 ? 0 : incrementSequence(this.lastSequence, 1);
+  }
+
+  /** How many batches are remembered before the last one. */
+  get earlierCount(): number {
+    return Math.max(0, this.#window.length / COLUMNS - 1);
   }
 
   findDuplicate(
@@ -172,7 +179,7 @@ export class ProducerEntry {
   toSnapshot(isWhole: boolean): ProducerSnapshotEntry {
     const window = this.#window;
     const isEmpty = window.length === 0;
-    return {
+    const entry: ProducerSnapshotEntry = {
       producerId: this.producerId,
       producerEpoch: this.producerEpoch,
       lastSequence: this.lastSequence,
@@ -181,8 +188,9 @@ export class ProducerEntry {
       timestamp: this.lastTimestamp,
       coordinatorEpoch: this.coordinatorEpoch,
       currentTxnFirstOffset: this.currentTxnFirstOffset,
-      ...(isWhole ? { earlier: this.#earlier() } : {}),
     };
+    if (isWhole) entry.earlier = this.#earlier();
+    return entry;
   }
 
   #earlier(): StoredBatch[] {

@@ -73,7 +73,7 @@ export interface ProducerSnapshotEntry {
   /** First offset of the open transaction; -1 when none is open. */
   readonly currentTxnFirstOffset: Offset;
   /** Batches of the same epoch before the last one, oldest first. Absent: forgotten. */
-  readonly earlier?: readonly StoredBatch[];
+  earlier?: readonly StoredBatch[];
 }
 
 export function encodeProducerSnapshot(
@@ -82,12 +82,31 @@ export function encodeProducerSnapshot(
 ): Uint8Array {
   const hasEarlier = entries.some(({ earlier }) => earlier !== undefined);
   const batches = entries.reduce((count, { earlier = [] }) => count + earlier.length, 0);
-  const earlierBytes = hasEarlier ? entries.length + batches * BATCH_BYTES : 0;
-  const bytes = new Uint8Array(ENTRIES_AT + entries.length * ENTRY_BYTES + earlierBytes);
-  writeInt16(bytes, VERSION_AT, VERSION);
-  writeInt32(bytes, COUNT_AT, entries.length);
-  let at = ENTRIES_AT;
-  for (const entry of entries) {
+  const encoder = new SnapshotEncoder(entries.length, hasEarlier ? batches : null);
+  for (const entry of entries) encoder.add(entry);
+  return encoder.finish(crc32c);
+}
+
+/** Encodes a snapshot one entry at a time. */
+export class SnapshotEncoder {
+  readonly #bytes: Uint8Array;
+  readonly #hasEarlier: boolean;
+  #entryAt = ENTRIES_AT;
+  #earlierAt: number;
+
+  /** `earlierBatches`: of all entries together. Null: the snapshot has only what Kafka stores. */
+  constructor(count: number, earlierBatches: number | null) {
+    this.#hasEarlier = earlierBatches !== null;
+    this.#earlierAt = ENTRIES_AT + count * ENTRY_BYTES;
+    const earlierBytes = earlierBatches === null ? 0 : count + earlierBatches * BATCH_BYTES;
+    this.#bytes = new Uint8Array(this.#earlierAt + earlierBytes);
+    writeInt16(this.#bytes, VERSION_AT, VERSION);
+    writeInt32(this.#bytes, COUNT_AT, count);
+  }
+
+  add(entry: ProducerSnapshotEntry): void {
+    const bytes = this.#bytes;
+    const at = this.#entryAt;
     writeInt64(bytes, at + PRODUCER_ID_AT, entry.producerId);
     writeInt16(bytes, at + PRODUCER_EPOCH_AT, entry.producerEpoch);
     writeInt32(bytes, at + LAST_SEQUENCE_AT, entry.lastSequence);
@@ -96,52 +115,62 @@ export function encodeProducerSnapshot(
     writeInt64(bytes, at + TIMESTAMP_AT, entry.timestamp);
     writeInt32(bytes, at + COORDINATOR_EPOCH_AT, entry.coordinatorEpoch);
     writeInt64(bytes, at + TXN_FIRST_OFFSET_AT, entry.currentTxnFirstOffset);
-    at += ENTRY_BYTES;
+    this.#entryAt += ENTRY_BYTES;
+    if (this.#hasEarlier) this.#earlierAt = writeEarlier(bytes, this.#earlierAt, entry);
   }
-  if (hasEarlier) writeEarlier(bytes, at, entries);
-  writeInt32(bytes, CRC_AT, crc32c(bytes, COUNT_AT, bytes.length));
-  return bytes;
+
+  finish(crc32c: Crc32c): Uint8Array {
+    const bytes = this.#bytes;
+    const entriesEnd = ENTRIES_AT + readInt32(bytes, COUNT_AT) * ENTRY_BYTES;
+    assert(this.#entryAt === entriesEnd && this.#earlierAt === bytes.length, "a snapshot has other entries");
+    writeInt32(bytes, CRC_AT, crc32c(bytes, COUNT_AT, bytes.length));
+    return bytes;
+  }
 }
 
-function writeEarlier(bytes: Uint8Array, start: number, entries: readonly ProducerSnapshotEntry[]): void {
+/** Returns where they end. */
+function writeEarlier(bytes: Uint8Array, start: number, { earlier = [] }: ProducerSnapshotEntry): number {
   let at = start;
-  for (const { earlier = [] } of entries) {
-    bytes[at++] = earlier.length;
-    for (const batch of earlier) {
-      writeInt32(bytes, at, batch.lastSequence);
-      writeInt64(bytes, at + BATCH_OFFSET_AT, batch.lastOffset);
-      writeInt32(bytes, at + BATCH_DELTA_AT, batch.offsetDelta);
-      writeInt64(bytes, at + BATCH_TIMESTAMP_AT, batch.timestamp);
-      at += BATCH_BYTES;
-    }
+  bytes[at++] = earlier.length;
+  for (const batch of earlier) {
+    writeInt32(bytes, at, batch.lastSequence);
+    writeInt64(bytes, at + BATCH_OFFSET_AT, batch.lastOffset);
+    writeInt32(bytes, at + BATCH_DELTA_AT, batch.offsetDelta);
+    writeInt64(bytes, at + BATCH_TIMESTAMP_AT, batch.timestamp);
+    at += BATCH_BYTES;
   }
+  return at;
 }
 
-/** By entry; null when they do not fill the rest of the file. */
-function readEarlier(bytes: Uint8Array, start: number, count: number): StoredBatch[][] | null {
-  const found: StoredBatch[][] = [];
-  let at = start;
-  while (at < bytes.length && found.length < count) {
-    const batches = bytes[at++]!;
-    if (at + batches * BATCH_BYTES > bytes.length) return null;
-    found.push(Array.from({ length: batches }, (_, index) => {
-      const batchAt = at + index * BATCH_BYTES;
-      return {
-        lastSequence: readInt32(bytes, batchAt),
-        lastOffset: readInt64(bytes, batchAt + BATCH_OFFSET_AT) as Offset,
-        offsetDelta: readInt32(bytes, batchAt + BATCH_DELTA_AT),
-        timestamp: readInt64(bytes, batchAt + BATCH_TIMESTAMP_AT) as TimestampMs,
-      };
-    }));
-    at += batches * BATCH_BYTES;
-  }
-  return at === bytes.length && found.length === count ? found : null;
+/** Whether the earlier batches of `count` entries fill the rest of the file. */
+function fillsRest(bytes: Uint8Array, start: number, count: number): boolean {
+  let [at, found] = [start, 0];
+  for (; at < bytes.length && found < count; found++) at += 1 + bytes[at]! * BATCH_BYTES;
+  return at === bytes.length && found === count;
 }
 
-export function parseProducerSnapshot(
-  bytes: Uint8Array,
-  crc32c: Crc32c,
-): Parsed<ProducerSnapshotEntry[]> {
+/** Of the entry whose count is at `start`. */
+function readEarlier(bytes: Uint8Array, start: number): StoredBatch[] {
+  const batches: StoredBatch[] = [];
+  for (let at = start + 1; batches.length < bytes[start]!; at += BATCH_BYTES) {
+    batches.push({
+      lastSequence: readInt32(bytes, at),
+      lastOffset: readInt64(bytes, at + BATCH_OFFSET_AT) as Offset,
+      offsetDelta: readInt32(bytes, at + BATCH_DELTA_AT),
+      timestamp: readInt64(bytes, at + BATCH_TIMESTAMP_AT) as TimestampMs,
+    });
+  }
+  return batches;
+}
+
+export interface SnapshotOutline {
+  readonly count: number;
+  /** No entry lacks its earlier batches. */
+  readonly isWhole: boolean;
+}
+
+/** Validates a snapshot without decoding its entries. */
+export function outlineProducerSnapshot(bytes: Uint8Array, crc32c: Crc32c): Parsed<SnapshotOutline> {
   if (bytes.length < ENTRIES_AT) return malformed("shorter than its header", 0, bytes.length);
   const version = readInt16(bytes, VERSION_AT);
   if (version !== VERSION) return malformed(`unknown version ${version}`, VERSION_AT, CRC_AT);
@@ -151,13 +180,23 @@ export function parseProducerSnapshot(
   const count = readInt32(bytes, COUNT_AT);
   const entriesEnd = ENTRIES_AT + count * ENTRY_BYTES;
   const hasEarlier = entriesEnd < bytes.length;
-  const earlier = hasEarlier ? readEarlier(bytes, entriesEnd, count) : [];
-  if (count < 0 || entriesEnd > bytes.length || earlier === null) {
+  if (count < 0 || entriesEnd > bytes.length || (hasEarlier && !fillsRest(bytes, entriesEnd, count))) {
     return malformed(`${count} entries do not fill the file`, COUNT_AT, ENTRIES_AT);
   }
+  return parsed({ count, isWhole: hasEarlier || count === 0 });
+}
+
+export function parseProducerSnapshot(
+  bytes: Uint8Array,
+  crc32c: Crc32c,
+): Parsed<ProducerSnapshotEntry[]> {
+  const outline = outlineProducerSnapshot(bytes, crc32c);
+  if (!outline.ok) return outline;
+  const entriesEnd = ENTRIES_AT + outline.value.count * ENTRY_BYTES;
   const entries: ProducerSnapshotEntry[] = [];
+  let earlierAt = entriesEnd;
   for (let at = ENTRIES_AT; at < entriesEnd; at += ENTRY_BYTES) {
-    entries.push({
+    const entry: ProducerSnapshotEntry = {
       producerId: readInt64(bytes, at + PRODUCER_ID_AT),
       producerEpoch: readInt16(bytes, at + PRODUCER_EPOCH_AT),
       lastSequence: readInt32(bytes, at + LAST_SEQUENCE_AT),
@@ -166,8 +205,11 @@ export function parseProducerSnapshot(
       timestamp: readInt64(bytes, at + TIMESTAMP_AT) as TimestampMs,
       coordinatorEpoch: readInt32(bytes, at + COORDINATOR_EPOCH_AT),
       currentTxnFirstOffset: readInt64(bytes, at + TXN_FIRST_OFFSET_AT) as Offset,
-      ...(hasEarlier ? { earlier: earlier[entries.length]! } : {}),
-    });
+    };
+    entries.push(entry);
+    if (!outline.value.isWhole) continue;
+    entry.earlier = readEarlier(bytes, earlierAt);
+    earlierAt += 1 + entry.earlier.length * BATCH_BYTES;
   }
   return parsed(entries);
 }

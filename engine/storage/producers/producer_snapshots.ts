@@ -1,15 +1,21 @@
+import { probe } from "../../core/base/probes.ts";
 import type { Disk, DiskFile } from "../../io/disk.ts";
 import * as step from "../../io/file_steps.ts";
 import type { Steps } from "../../io/file_steps.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import type { Crc32c } from "../../core/model/records.ts";
-import { encodeProducerSnapshot, parseProducerSnapshot } from "./producer_snapshot.ts";
+import type { LogEnvironment } from "../segment/log_environment.ts";
+import type { ProducerEntry } from "./producer_entry.ts";
+import { SnapshotEncoder, outlineProducerSnapshot, parseProducerSnapshot } from "./producer_snapshot.ts";
 import type { ProducerState } from "./producer_state.ts";
 import { DELETED_SUFFIX, SNAPSHOT_SUFFIX, segmentPath } from "../segment/segment_names.ts";
 
-export interface EncodedSnapshot {
+/** The producers at one offset. They are encoded when the file is written. */
+export interface FrozenProducers {
   readonly offset: Offset;
-  readonly bytes: Uint8Array;
+  readonly entries: readonly ProducerEntry[];
+  /** With what Kafka's snapshots forget. */
+  readonly isWhole: boolean;
 }
 
 /**
@@ -22,10 +28,9 @@ export interface EncodedSnapshot {
  * Owner: one Log.
  */
 export class ProducerSnapshots {
-  readonly #disk: Disk;
+  readonly #environment: LogEnvironment;
   readonly #dir: string;
   readonly #crc32c: Crc32c;
-  readonly #isAlwaysWhole: boolean;
   #offsets: Offset[];
   /** Files of a crashed run: only when the same is to be written are they used again. */
   readonly #doubted = new Set<Offset>();
@@ -35,13 +40,15 @@ export class ProducerSnapshots {
   readonly #written = new Map<Offset, DiskFile>();
   #writing: DiskFile | null = null;
 
-  /** `isAlwaysWhole`: with what Kafka's snapshots forget, after a clean stop, too. */
-  constructor(disk: Disk, dir: string, offsets: readonly Offset[], crc32c: Crc32c, isAlwaysWhole = false) {
-    this.#disk = disk;
+  constructor(environment: LogEnvironment, dir: string, offsets: readonly Offset[], crc32c: Crc32c) {
+    this.#environment = environment;
     this.#dir = dir;
     this.#crc32c = crc32c;
-    this.#isAlwaysWhole = isAlwaysWhole;
     this.#offsets = [...offsets].sort((one, other) => one - other);
+  }
+
+  get #disk(): Disk {
+    return this.#environment.disk;
   }
 
   get offsets(): readonly Offset[] {
@@ -77,20 +84,22 @@ export class ProducerSnapshots {
   }
 
   /** The state of this moment, for `take`. */
-  encodeFinal(producers: ProducerState): EncodedSnapshot {
-    return { offset: producers.endOffset, bytes: this.#encode(producers, false) };
+  freezeFinal(producers: ProducerState): FrozenProducers {
+    return { offset: producers.endOffset, entries: producers.freeze(), isWhole: this.#environment.hasPeers };
   }
 
   /**
    * Writes it, unless there is a snapshot of that offset. Returns the file, which may still need a sync even
    * if it was found: a killed process may have written it.
    */
-  *take({ offset, bytes }: EncodedSnapshot): Steps<DiskFile | null> {
+  *take(frozen: FrozenProducers): Steps<DiskFile | null> {
+    const { offset } = frozen;
     const latest = this.latestOffset;
     if (latest !== undefined && latest >= offset) {
       if (this.#checkpointed === offset) this.#checkpointed = null; // from now on it belongs here
       return this.#offsets.includes(offset) ? this.#handleOf(offset) : null;
     }
+    const bytes = yield* this.#encode(frozen);
     if (this.#doubted.delete(offset)) {
       const stored = this.#disk.readAll(this.#path(offset));
       if (stored !== null && Buffer.compare(stored, bytes) === 0) {
@@ -98,7 +107,7 @@ export class ProducerSnapshots {
         return this.#handleOf(offset);
       }
     }
-    return yield* this.#write({ offset, bytes });
+    return yield* this.#write(offset, bytes);
   }
 
   #handleOf(offset: Offset): DiskFile {
@@ -106,7 +115,7 @@ export class ProducerSnapshots {
     return this.#written.get(offset)!;
   }
 
-  *#write({ offset, bytes }: EncodedSnapshot): Steps<DiskFile> {
+  *#write(offset: Offset, bytes: Uint8Array): Steps<DiskFile> {
     const file = this.#disk.file(this.#path(offset));
     // From the start, so that `close` finds it whatever becomes of the steps.
     this.#writing?.close();
@@ -122,27 +131,42 @@ export class ProducerSnapshots {
 
   /**
    * The state of this moment, to be written by `checkpoint` later; null when it is on disk already.
-   * `isWhole`: for a start after an unclean stop, when clients send again what was not answered.
+   * It is whole, for a start after an unclean stop, when clients send again what was not answered.
    */
-  encode(producers: ProducerState, isWhole: boolean): EncodedSnapshot | null {
+  freeze(producers: ProducerState): FrozenProducers | null {
     const offset = producers.endOffset;
     const latest = this.latestOffset;
     if (latest !== undefined && latest >= offset) return null;
-    return { offset, bytes: this.#encode(producers, isWhole) };
+    return { offset, entries: producers.freeze(), isWhole: true };
   }
 
-  #encode(producers: ProducerState, isWhole: boolean): Uint8Array {
-    return encodeProducerSnapshot(producers.snapshot(isWhole || this.#isAlwaysWhole), this.#crc32c);
+  *#encode({ entries, isWhole }: FrozenProducers): Steps<Uint8Array> {
+    let earlierBatches = 0;
+    if (isWhole) yield* this.#inSlices(entries, (entry) => (earlierBatches += entry.earlierCount));
+    const encoder = new SnapshotEncoder(entries.length, isWhole ? earlierBatches : null);
+    yield* this.#inSlices(entries, (entry) => encoder.add(entry.toSnapshot(isWhole)));
+    return encoder.finish(this.#crc32c);
+  }
+
+  *#inSlices(entries: readonly ProducerEntry[], action: (entry: ProducerEntry) => unknown): Steps {
+    const { clock, thresholds: { producersPerSlice } } = this.#environment;
+    for (let from = 0; from < entries.length; from += producersPerSlice) {
+      if (from > 0) {
+        probe("producer snapshot is encoded in slices");
+        yield* step.pause(clock);
+      }
+      entries.slice(from, from + producersPerSlice).forEach(action);
+    }
   }
 
   /**
    * Writes a snapshot within the active segment; it replaces the last one of this kind. Whoever finds it
    * may believe the index entries below it, so the caller has synced those.
    */
-  *checkpoint(snapshot: EncodedSnapshot): Steps {
+  *checkpoint(snapshot: FrozenProducers): Steps {
     const latest = this.latestOffset;
     if (latest !== undefined && latest >= snapshot.offset) return; // a roll was faster
-    yield* this.#write(snapshot);
+    yield* this.#write(snapshot.offset, yield* this.#encode(snapshot));
     const before = this.#checkpointed;
     this.#checkpointed = snapshot.offset;
     if (before === null) return;
@@ -158,7 +182,7 @@ export class ProducerSnapshots {
       if (offset > upTo) continue;
       if (offset <= above) break;
       const bytes = this.#disk.readAll(this.#path(offset)) ?? NOTHING;
-      if (parseProducerSnapshot(bytes, this.#crc32c).ok) return offset;
+      if (outlineProducerSnapshot(bytes, this.#crc32c).ok) return offset;
     }
     return null;
   }
@@ -167,8 +191,8 @@ export class ProducerSnapshots {
   newestWhole(): Offset | null {
     for (const offset of this.#offsets.toReversed()) {
       const bytes = this.#disk.readAll(this.#path(offset)) ?? NOTHING;
-      const snapshot = parseProducerSnapshot(bytes, this.#crc32c);
-      if (snapshot.ok && snapshot.value.every(({ earlier }) => earlier !== undefined)) return offset;
+      const outline = outlineProducerSnapshot(bytes, this.#crc32c);
+      if (outline.ok && outline.value.isWhole) return offset;
     }
     return null;
   }

@@ -29,6 +29,8 @@ export interface ProducerBatch {
 const EPOCH_BUMP_VERSION = 2;
 const PRODUCER_EPOCH_MAX = 2 ** 15 - 1;
 
+const EXPIRED_AT_ONCE = 1024;
+
 /** The batch was appended before; these were its offsets. */
 export interface DuplicateBatch {
   readonly kind: "duplicate";
@@ -84,6 +86,8 @@ export class ProducerState {
   /** Transactions about to begin here, by producer: their coordinator is being asked. */
   readonly #guards = new Map<number, VerificationGuard>();
   #endOffset: Offset = 0 as Offset;
+  /** Entries of an earlier generation are frozen. */
+  #generation = 0;
 
   /** A time that may change while running is asked for at each use. */
   constructor(expirationMs: number | (() => number) = PRODUCER_EXPIRATION_MS_DEFAULT) {
@@ -380,24 +384,37 @@ export class ProducerState {
     this.#rebuildOpen();
   }
 
-  /** Forgets producers idle for longer than the limit, unless they have a transaction open. */
-  expire(nowMs: TimestampMs): number {
-    let expired = 0;
-    for (const [producerId, entry] of this.#entries) {
-      if (!this.#isExpired(entry.currentTxnFirstOffset, entry.lastTimestamp, nowMs)) continue;
-      if (entry.changedIn?.producers != null) continue; // it is being written
-      this.#entries.delete(producerId);
-      expired++;
+  /**
+   * Forgets producers idle for longer than the limit, unless they have a transaction open. Each step looks at some of
+   * them, and yields how many it forgot. The state may change between two steps.
+   */
+  *expire(nowMs: TimestampMs): Generator<number, void, undefined> {
+    let [seen, expired] = [0, 0];
+    for (const entry of this.#entries.values()) {
+      const isBeingWritten = entry.changedIn?.producers != null;
+      if (!isBeingWritten && this.#isExpired(entry.currentTxnFirstOffset, entry.lastTimestamp, nowMs)) {
+        this.#entries.delete(entry.producerId);
+        expired++;
+      }
+      if (++seen % EXPIRED_AT_ONCE !== 0) continue;
+      yield expired;
+      expired = 0;
     }
     for (const [producerId, guard] of this.#guards) {
       if (nowMs - guard.startedMs >= this.#expirationMs()) this.#guards.delete(producerId);
     }
-    return expired;
+    yield expired;
   }
 
   /** The state as a snapshot at `endOffset` holds it: of each producer the last batch only, or all. */
   snapshot(isWhole = false): ProducerSnapshotEntry[] {
     return Array.from(this.#entries.values(), (entry) => entry.toSnapshot(isWhole));
+  }
+
+  /** The entries at `endOffset`. They never change again, because a later batch changes a copy. */
+  freeze(): readonly ProducerEntry[] {
+    this.#generation++;
+    return Array.from(this.#entries.values());
   }
 
   /** Starts over from a snapshot that is valid up to `endOffset`. */
@@ -418,10 +435,13 @@ export class ProducerState {
 
   #entryForChange(producerId: number, undo: ProducerUndo | null): ProducerEntry {
     const known = this.#entries.get(producerId);
-    if (known?.changedIn === undo) return known;
+    const isFrozen = known !== undefined && known.generation !== this.#generation;
+    if (!isFrozen && known?.changedIn === undo) return known;
     if (undo !== null) undo.producers = { producerId, entry: known?.copy() ?? null, next: undo.producers };
-    const entry = known ?? new ProducerEntry(producerId, NO_PRODUCER_EPOCH, -1, NO_TIMESTAMP, NO_OFFSET);
-    if (known === undefined) this.#entries.set(producerId, entry);
+    const own = isFrozen ? known.copy() : known;
+    const entry = own ?? new ProducerEntry(producerId, NO_PRODUCER_EPOCH, -1, NO_TIMESTAMP, NO_OFFSET);
+    if (entry !== known) this.#entries.set(producerId, entry);
+    entry.generation = this.#generation;
     entry.changedIn = undo;
     return entry;
   }

@@ -14,6 +14,8 @@ export interface LogThresholds {
   readonly sharedSyncMin: number;
   /** A log that has not changed for this long is idle, and gives up its write path. */
   readonly idleAfterMs: number;
+  /** A snapshot encodes this many producers in one turn of the event loop. */
+  readonly producersPerSlice: number;
 }
 
 export const LOG_THRESHOLDS: LogThresholds = {
@@ -23,4 +25,5 @@ export const LOG_THRESHOLDS: LogThresholds = {
   indexMapsMax: INDEX_MAPS_MAX,
   sharedSyncMin: SHARED_SYNC_MIN,
   idleAfterMs: 2_000,
+  producersPerSlice: 8192,
 };

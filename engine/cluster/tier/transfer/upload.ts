@@ -8,7 +8,11 @@ import { scans } from "../../../io/scans.ts";
 import { formatEpochCheckpoint } from "../../../storage/log/epoch_checkpoint.ts";
 import type { Log } from "../../../storage/log/log.ts";
 import { replayProducers } from "../../../storage/producers/producer_replay.ts";
-import { encodeProducerSnapshot, parseProducerSnapshot } from "../../../storage/producers/producer_snapshot.ts";
+import {
+  encodeProducerSnapshot,
+  outlineProducerSnapshot,
+  parseProducerSnapshot,
+} from "../../../storage/producers/producer_snapshot.ts";
 import { ProducerState } from "../../../storage/producers/producer_state.ts";
 import { OFFSET_ENTRY_BYTES } from "../../../storage/segment/offset_index.ts";
 import type { SealedSegment } from "../../../storage/segment/sealed_segment.ts";
@@ -116,9 +120,9 @@ function producersAt({ host }: TierContext, log: Log, offset: Offset): Uint8Arra
   producers.load([], log.logStartOffset, log.expiryMs);
   for (const at of log.snapshotOffsets.filter((each) => each <= offset).reverse()) {
     const bytes = log.disk.readAll(segmentPath(log.dir, at, SNAPSHOT_SUFFIX)) ?? new Uint8Array(0);
+    if (at === offset && outlineProducerSnapshot(bytes, scans().crc32c).ok) return bytes;
     const snapshot = parseProducerSnapshot(bytes, scans().crc32c);
     if (!snapshot.ok) continue;
-    if (at === offset) return bytes;
     producers.load(snapshot.value, at, log.expiryMs);
     break;
   }

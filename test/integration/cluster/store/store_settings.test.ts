@@ -27,10 +27,10 @@ test("producer.id.expiration.ms is how long an idle producer is known, also when
   await appended(store, "t", batchOf(["x"], { timestamp, producerId: 5, producerEpoch: 0, baseSequence: 0 }));
   const { log } = store.partitions.find("t", 0)!;
   const anHourLater = (timestamp + 3_600_000) as TimestampMs;
-  expect(log.producers.expire(anHourLater)).toBe(0);
+  expect([...log.producers.expire(anHourLater)]).toEqual([0]);
   const configs = [{ name: "producer.id.expiration.ms", configOperation: 0, value: "60000" }];
   await incrementalAlterConfigs(store, [{ resourceType: 4, resourceName: "", configs }], { validateOnly: false });
-  expect(log.producers.expire(anHourLater)).toBe(1);
+  expect([...log.producers.expire(anHourLater)]).toEqual([1]);
   await store.close();
 });
 

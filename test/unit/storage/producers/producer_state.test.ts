@@ -287,7 +287,7 @@ describe("verification", () => {
   test("guards that nobody uses expire with idle producers", () => {
     const story = new Story();
     const guard = guardOf(story);
-    story.state.expire(at(1000 + DAY));
+    Array.from(story.state.expire(at(1000 + DAY)));
     expect(guardOf(story)).not.toBe(guard);
   });
 });
@@ -317,8 +317,8 @@ describe("life", () => {
     story.send({ id: 1, sequence: 0 }, 1000);
     story.send({ id: 2, sequence: 0, transactional: true }, 1000);
     story.send({ id: 3, sequence: 0 }, 2000);
-    expect(story.state.expire(at(1000 + DAY - 1))).toBe(0);
-    expect(story.state.expire(at(1000 + DAY))).toBe(1);
+    expect([...story.state.expire(at(1000 + DAY - 1))]).toEqual([0]);
+    expect([...story.state.expire(at(1000 + DAY))]).toEqual([1]);
     expect(story.state.activeProducers().map((each) => each.producerId)).toEqual([2, 3]);
     expect(story.send({ id: 1, sequence: 70 })).toBe("appended");
   });
