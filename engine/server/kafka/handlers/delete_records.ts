@@ -14,6 +14,7 @@ import { NO_EPOCH } from "../../../core/model/offsets.ts";
 import type { Offset } from "../../../core/model/offsets.ts";
 import { REMOTE_METADATA_TOPIC, isInternalTopic } from "../../../core/model/topic_name.ts";
 import { within } from "../../../io/async/wait.ts";
+import type { Log } from "../../../storage/log/log.ts";
 import { whenDeleted } from "../../../storage/partition/deletion_wait.ts";
 import { deleteRecordsRequest, deleteRecordsResponse } from "../../../core/wire/api/21_delete_records.ts";
 import { findApi } from "../../../core/wire/apis.ts";
@@ -40,14 +41,15 @@ export const deleteRecords = servedApi(
 async function handle(request: Request, call: Call): Promise<Response> {
   const { clock } = call.services;
   const deadlineMs = clock.monotonicMs() + request.timeoutMs;
+  const moved = new Set<Log>();
   const topics = await mapInTurns(clock, request.topics, async ({ name, partitions }) => {
     const last = new Map(partitions.map(({ partitionIndex, offset }) => [partitionIndex, offset]));
     const answers = await mapInTurns(clock, last, ([partitionIndex, offset]) =>
-      deleteUpTo(name, partitionIndex, offset as Offset, call));
+      deleteUpTo(name, partitionIndex, offset as Offset, call, moved));
     return { name, partitions: answers };
   });
   // An answer is a promise: without this a crash within the minute would bring the records back.
-  const failure = await persistenceFailure(call, request.timeoutMs);
+  const failure = await persistenceFailure(call, moved, request.timeoutMs);
   if (failure === null) return { topics: await onAllReplicas(deadlineMs, topics, call) };
   const refused = (answer: Answer): Answer =>
     answer.errorCode === ErrorCode.NONE ? { ...answer, lowWatermark: -1, errorCode: failure } : answer;
@@ -79,11 +81,11 @@ function onAllReplicas(
     ({ name, partitions: await Promise.all(partitions.map((answer) => wait(name, answer))) })));
 }
 
-async function persistenceFailure(call: Call, timeoutMs: number): Promise<ErrorCode | null> {
+async function persistenceFailure(call: Call, logs: Set<Log>, timeoutMs: number): Promise<ErrorCode | null> {
   const { clock, store } = call.services;
   const waitMs = Math.max(timeoutMs, FSYNC_WAIT_MS_MIN);
   try {
-    const persisted = store.persistLogStarts().then(() => null);
+    const persisted = Promise.all(Array.from(logs, (log) => store.persistLogStart(log))).then(() => null);
     return await within(clock, waitMs, persisted, () => ErrorCode.REQUEST_TIMED_OUT);
   } catch (error) {
     if (!(error instanceof KafkaError)) throw error;
@@ -91,7 +93,7 @@ async function persistenceFailure(call: Call, timeoutMs: number): Promise<ErrorC
   }
 }
 
-function deleteUpTo(topic: string, partitionIndex: number, offset: Offset, call: Call): Answer {
+function deleteUpTo(topic: string, partitionIndex: number, offset: Offset, call: Call, moved: Set<Log>): Answer {
   const failed = (errorCode: ErrorCode) => ({ partitionIndex, lowWatermark: -1, errorCode });
   if (isInternalTopic(topic) || topic === REMOTE_METADATA_TOPIC) {
     return failed(ErrorCode.INVALID_TOPIC_EXCEPTION);
@@ -104,6 +106,7 @@ function deleteUpTo(topic: string, partitionIndex: number, offset: Offset, call:
   try {
     const lowWatermark = partition.deleteRecordsBefore(offset);
     if (lowWatermark === null) return failed(ErrorCode.OFFSET_OUT_OF_RANGE);
+    moved.add(partition.log);
     const fields = { topic, partition: partitionIndex, logStartOffset: lowWatermark, client: call.clientId };
     call.services.logger.info("records deleted on request", fields);
     return { partitionIndex, lowWatermark, errorCode: ErrorCode.NONE };

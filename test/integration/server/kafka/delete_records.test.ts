@@ -1,5 +1,5 @@
 /** What DeleteRecords answered for stays deleted, also when the process dies the moment after. */
-import { afterAll, expect, test } from "bun:test";
+import { afterAll, expect, spyOn, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -82,6 +82,28 @@ test("a topic without a cleanup policy has none but this way, one that is only c
     codes.push(answer.topics[0]!.partitions[0]!.errorCode);
   }
   expect(codes).toEqual([0, 0, 0, ErrorCode.POLICY_VIOLATION]);
+  client.close();
+  await running.stop();
+});
+
+test("a request touches only the logs that it names", async () => {
+  const running = await startTestBroker();
+  const client = await running.connect();
+  const options = { numPartitions: 2, replicationFactor: 1, assignments: [], configs: [] };
+  await running.store.createTopics([{ name: "t", ...options }], { validateOnly: false });
+  const [named, other] = [0, 1].map((index) => running.store.partitions.find("t", index)!);
+  for (const partition of [named!, other!]) {
+    const batch = plainBatch([{ value: Uint8Array.of(1) }], Date.now() as TimestampMs, crc32c);
+    const result = partition.append([batch], "client");
+    if (result.ok) await result.settled;
+  }
+  using ofAll = spyOn(running.store, "persistLogStarts");
+  using ofOne = spyOn(running.store, "persistLogStart");
+  await client.call({ request: deleteRecordsRequest, response: deleteRecordsResponse }, {
+    topics: [{ name: "t", partitions: [{ partitionIndex: 0, offset: 1 }] }],
+    timeoutMs: 120_000,
+  });
+  expect([ofAll.mock.calls.length, ofOne.mock.calls.map(([log]) => log.partition)]).toEqual([0, [0]]);
   client.close();
   await running.stop();
 });
