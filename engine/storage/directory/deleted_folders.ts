@@ -1,16 +1,25 @@
 import { DiskFault } from "../../core/model/errors.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
+import { Semaphore } from "../../io/async/semaphore.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Log } from "../log/log.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
 
-/** The folder of a deleted partition, and the name that it is to get. */
 export interface DoomedFolder {
   readonly partition: number;
   readonly log: Log | null;
-  readonly from: string;
-  readonly to: string;
 }
+
+/** The folders of deleted partitions of one topic. */
+export interface Deletion {
+  readonly topic: string;
+  readonly folders: readonly DoomedFolder[];
+  /** A partition's folder, and the name that it is to get. */
+  readonly pathsOf: (partition: number) => { readonly from: string; readonly to: string };
+}
+
+/** All folders of a topic are due at the same time, and others need the runtime's threads too. */
+const REMOVALS_AT_ONCE = 2;
 
 export interface DeletedFoldersOptions {
   readonly environment: LogEnvironment;
@@ -32,8 +41,10 @@ export class DeletedFolders {
   readonly #options: DeletedFoldersOptions;
   /** Keyed by new path. The log keeps its files open for reads in flight. */
   readonly #renamed = new Map<string, Log | null>();
-  /** Maps each pending rename to its topic. */
-  readonly #renaming = new Map<Promise<void>, string>();
+  readonly #renaming = new Set<Promise<void>>();
+  /** How many of those each topic has, by its name in lower case. */
+  readonly #renamingCounts = new Map<string, number>();
+  readonly #removals = new Semaphore(REMOVALS_AT_ONCE);
   readonly #lifetime: Lifetime;
 
   constructor(options: DeletedFoldersOptions) {
@@ -42,14 +53,20 @@ export class DeletedFolders {
   }
 
   /** Renames on I/O threads. Once the renames are durable, `then` receives the folders that failed. */
-  rename(topic: string, folders: readonly DoomedFolder[], then: (left: DoomedFolder[]) => void): void {
-    const renaming = this.#rename(topic, folders)
+  rename(deletion: Deletion, then: (left: DoomedFolder[]) => void): void {
+    const [counts, name] = [this.#renamingCounts, deletion.topic.toLowerCase()];
+    counts.set(name, (counts.get(name) ?? 0) + 1);
+    const renaming = this.#rename(deletion)
       .then(then)
-      .finally(() => this.#renaming.delete(renaming));
-    this.#renaming.set(renaming, topic);
+      .finally(() => {
+        this.#renaming.delete(renaming);
+        if (counts.get(name) === 1) counts.delete(name);
+        else counts.set(name, counts.get(name)! - 1);
+      });
+    this.#renaming.add(renaming);
   }
 
-  async #rename(topic: string, folders: readonly DoomedFolder[]): Promise<DoomedFolder[]> {
+  async #rename({ folders, pathsOf, topic }: Deletion): Promise<DoomedFolder[]> {
     const {
       dir,
       environment: { disk },
@@ -60,9 +77,10 @@ export class DeletedFolders {
       logger.error("a deleted topic's directories remain", { topic, reason: error.message });
     };
     const left: DoomedFolder[] = [];
-    const renamed: DoomedFolder[] = [];
+    const renamed: { readonly log: Log | null; readonly to: string }[] = [];
     for (const folder of folders) {
-      const { from, log, to } = folder;
+      const { log, partition } = folder;
+      const { from, to } = pathsOf(partition);
       await log?.quiet();
       try {
         if ((await disk.statSoon(from)) === null) {
@@ -71,7 +89,7 @@ export class DeletedFolders {
         }
         await disk.renameSoon(from, to);
         this.#keep(to, log);
-        renamed.push(folder);
+        renamed.push({ log, to });
       } catch (error) {
         log?.closeFiles();
         if (left.push(folder) === 1) failed(error);
@@ -85,12 +103,12 @@ export class DeletedFolders {
 
   /** Ignores case, as the file system may. */
   isRenaming(topic: string): boolean {
-    return this.#renaming.values().some((name) => name.toLowerCase() === topic.toLowerCase());
+    return this.#renamingCounts.size > 0 && this.#renamingCounts.has(topic.toLowerCase());
   }
 
   /** Resolves when all renames requested so far have finished. */
   renamed(): Promise<unknown> {
-    return Promise.all(this.#renaming.keys());
+    return Promise.all(this.#renaming);
   }
 
   /** Schedules the removal of a folder that already has its `-delete` name. */
@@ -106,7 +124,8 @@ export class DeletedFolders {
 
   #removeLater(path: string, log: Log | null): void {
     const delayMs = log?.config.fileDeleteDelayMs ?? this.#options.delayMs;
-    this.#lifetime.after(delayMs, () => void this.remove(path));
+    const remove = async (): Promise<void> => (this.#lifetime.isStopped ? undefined : this.remove(path));
+    this.#lifetime.after(delayMs, () => void this.#removals.run(remove));
   }
 
   async remove(path: string): Promise<void> {

@@ -392,10 +392,10 @@ export class LogDirectories {
 
   deleteLogs(topic: string, partitions: Iterable<number>): void {
     const all = [...partitions];
-    for (const partition of all) this.#lost.delete(partitionDirectoryName(topic, partition));
+    for (const partition of this.#lost.size > 0 ? all : []) this.#lost.delete(partitionDirectoryName(topic, partition));
     let fault: unknown = null;
     for (const { directory, expected } of this.#members) {
-      for (const partition of all) expected.delete(partitionDirectoryName(topic, partition));
+      for (const partition of expected.size > 0 ? all : []) expected.delete(partitionDirectoryName(topic, partition));
       const own = all.filter((partition) => directory.hasPartition(topic, partition));
       if (own.length === 0) continue;
       try {

@@ -1,5 +1,7 @@
 import { assert } from "../../core/base/assert.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
+import { Semaphore } from "../../io/async/semaphore.ts";
+import { Turn } from "../../io/async/turn.ts";
 import { ignore } from "../../io/async/wait.ts";
 import type { Disk, DiskLock } from "../../io/disk.ts";
 import type { Logger } from "../../io/logger.ts";
@@ -580,7 +582,11 @@ export class LogDirectory {
       // The delay is for readers, of whom none is left; and their files were not trimmed.
       await this.#deleted.removeAll();
       if (othersClosed) await this.#environment.syncer.close();
-      for (const entry of this.#entries.all()) this.#upkeep.noteOffsets(entry);
+      const turn = new Turn(this.#environment.clock);
+      for (const entry of this.#entries.all()) {
+        this.#upkeep.noteOffsets(entry);
+        if (turn.isOver) await turn.next();
+      }
       await this.#checkpoints.writeAllNow();
       if (this.#needsRecovery() || !othersClosed) return false;
       removeRunNote(this.#disk, this.dir);
@@ -607,16 +613,20 @@ export class LogDirectory {
   async #closeLogs(): Promise<void> {
     const waiting = [...this.logs()].filter((log) => log.isOpen);
     let fault: unknown = null;
+    // One at a time asks, or each that waited would begin a turn of its own in the same tick.
+    const [turn, asking] = [new Turn(this.#environment.clock), new Semaphore(1)];
+    const inTurn = (): Promise<void> => asking.run(async () => turn.isOver ? turn.next() : undefined);
     const closeNext = async () => {
       for (let log = waiting.pop(); log !== undefined; log = waiting.pop()) {
         try {
-          await log.close();
+          await inTurn();
+          if (log.isOpen) await log.close(inTurn);
         } catch (error) {
           fault ??= error;
         }
       }
     };
-    await Promise.all(Array.from({ length: CLOSES_AT_ONCE }, closeNext));
+    await Promise.all(Array.from({ length: Math.min(waiting.length, CLOSES_AT_ONCE) }, closeNext));
     if (fault !== null) throw fault;
   }
 

@@ -31,9 +31,10 @@ export class LogRemoval {
       const log = this.#entries.findLog(topic, partition);
       log?.withdraw();
       this.#drop(topic, partition);
-      return { partition, log, ...pathsFor(this.#parts, topic, partition, "delete") };
+      return { partition, log };
     });
-    this.#deleted.rename(topic, folders, (left) => {
+    const pathsOf = (partition: number) => pathsFor(this.#parts, topic, partition, "delete");
+    this.#deleted.rename({ topic, folders, pathsOf }, (left) => {
       for (const { partition } of left) this.#entries.add({ topic, partition });
       // Not earlier: a directory that a crash brings back needs its checkpoints.
       for (const { partition } of folders) this.#checkpoints.forget(topic, partition);

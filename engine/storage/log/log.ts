@@ -496,13 +496,14 @@ export class Log {
 
   /**
    * Sync, trim, snapshot: after this the directory needs no scan. Appends are refused from the call on.
-   * Rejects with the DiskFault that prevented it; the log is closed all the same.
+   * Rejects with the DiskFault that prevented it; the log is closed all the same. `inTurn` is awaited before each
+   * part of the work, for a caller that closes many logs at once.
    */
-  async close(): Promise<void> {
+  async close(inTurn?: () => Promise<void>): Promise<void> {
     assert(this.isOpen, "closing a log that is closed", this.dir);
     const core = this.#core;
     if (core.pathInUse === null && core.isQuiet && this.upkeep.isTidy && !core.epochFileLags) {
-      this.#release(CLOSED);
+      this.#release(() => CLOSED);
       return this.closeFiles();
     }
     const { aids, commit, epochFile, writer } = core.path;
@@ -510,25 +511,29 @@ export class Log {
     this.#state = "closing";
     try {
       await this.#quiet();
+      if (inTurn !== undefined) await inTurn();
       await writer.run(() => epochFile.storeIfLagging());
       const hasFiles = !this.upkeep.isTidy && this.#segments.active !== null;
       if (hasFiles) {
+        if (inTurn !== undefined) await inTurn();
         await writer.run(() => aids.trim());
         this.#segments.hurryDeletions();
       }
       await this.#segments.ended();
       await commit.flush();
       if (hasFiles) {
+        if (inTurn !== undefined) await inTurn();
         await writer.run(() => aids.keepProducers(this.logStartOffset, true));
         await commit.flush();
       }
+      if (inTurn !== undefined) await inTurn();
     } catch (error) {
       // A full disk can still sync. Else a journal would keep this log's bytes, and never be retired.
       commit.touchDirectory(this.dir);
       await commit.flush().catch(ignore);
       throw error;
     } finally {
-      this.#release(CLOSED);
+      this.#release(() => CLOSED);
       if (writer.isBusy) await writer.idle();
       this.closeFiles();
     }
@@ -559,7 +564,7 @@ export class Log {
   withdraw(): void {
     if (this.#state === "closed") return;
     this.#core.pathInUse?.commit.forgetAll();
-    this.#release(new KafkaError(
+    this.#release(() => new KafkaError(
       ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
       `${this.topic}-${this.partition} was deleted`,
     ));
@@ -575,7 +580,7 @@ export class Log {
     this.#core.pathInUse?.files.close();
   }
 
-  #release(reason: KafkaError): void {
+  #release(reason: () => KafkaError): void {
     this.#state = "closed";
     this.#watcher?.closed(this);
     this.#core.close(reason);

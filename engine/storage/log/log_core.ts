@@ -41,8 +41,8 @@ export class LogCore implements LogParts {
   onUndone: ((error: Error) => void) | null = null;
   #path: WritePath | null = null;
   #state: WriteState | null;
-  /** Why the log was closed. */
-  #reason: Error | null = null;
+  /** Why the log was closed. An error takes long to make, and most logs have nobody to tell. */
+  #reason: (() => Error) | null = null;
 
   constructor(log: LogState, options: CoreOptions, recovered: RecoveredLog) {
     const { active, logEndOffset: endOffset, logStartOffset, scannedLogs, sealed, snapshots } = recovered;
@@ -85,7 +85,7 @@ export class LogCore implements LogParts {
     const path = (this.#path = new WritePath(this, this.#state!));
     this.#state = null;
     if (this.#reason === null) this.log.activate();
-    else path.close(this.#reason);
+    else path.close(this.#reason());
     return path;
   }
 
@@ -101,11 +101,11 @@ export class LogCore implements LogParts {
     this.#path = null;
   }
 
-  close(reason: Error): void {
+  close(reason: () => Error): void {
     this.#reason ??= reason;
     this.segments.stop();
     if (this.#path === null) this.progress.close();
-    else this.#path.close(reason);
+    else this.#path.close(reason());
   }
 
   get endOffset(): Offset {

@@ -261,7 +261,7 @@ export class Partition {
     this.#share(highWatermark);
     this.#role = FOLLOWING;
     this.#copying = null;
-    this.#commits.rejectAll(this.#notLeading());
+    this.#rejectCommits();
     this.#wake();
   }
 
@@ -401,6 +401,11 @@ export class Partition {
 
   #noteAwaited({ endOffset }: Appended, by: "isr" | "leader"): void {
     if (this.#role.kind === "leading") this.#role.options.watch?.awaited(this, endOffset, by);
+  }
+
+  /** An error takes long to make, and thousands of idle partitions may stop leading at once. */
+  #rejectCommits(): void {
+    if (!this.#commits.isEmpty) this.#commits.rejectAll(this.#notLeading());
   }
 
   #notLeading(): KafkaError {
@@ -704,7 +709,7 @@ export class Partition {
   /** The end: wakes every waiter for the last time. Closing or discarding the log is the caller's. */
   retire(): void {
     this.#isGone = true;
-    this.#commits.rejectAll(this.#notLeading());
+    this.#rejectCommits();
     this.#wake();
     this.#waiters.clear();
     this.#endListeners.clear();

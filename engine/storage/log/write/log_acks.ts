@@ -40,7 +40,7 @@ export class LogAcks {
   }
 
   get hasWaiters(): boolean {
-    return this.#waiters.firstOffset !== Infinity;
+    return !this.#waiters.isEmpty;
   }
 
   /** Null: the records may be acknowledged. An error: they never will be. */

@@ -46,6 +46,10 @@ class PromiseWaiter implements AckWaiter {
 export class OffsetWaiters {
   readonly #waiters: AckWaiter[] = [];
 
+  get isEmpty(): boolean {
+    return this.#waiters.length === 0;
+  }
+
   /** The lowest offset that is waited for. */
   get firstOffset(): number {
     return this.#waiters.length === 0 ? Infinity : this.#waiters[0]!.endOffset;

@@ -398,6 +398,7 @@ describe("life of a directory", () => {
     expect(descriptors.count).toBeGreaterThan(0);
     opened.directory.removal.deleteLogs("a", [0]);
     opened.clock.advance(60_000);
+    await microtasks();
     while (descriptors.pinned > 0) await Bun.sleep(1); // of syncs that were under way
     expect(descriptors.count).toBe(0);
     await opened.directory.close();
