@@ -480,6 +480,13 @@ export class LogDirectory {
 
   /** The topic id that a partition's directory carries; null when there is none, or none that reads. */
   topicIdOnDisk(topic: string, partition: number): Uuid | null {
+    const entry = this.#entries.find(topic, partition);
+    // A start asks several times. Opening the log reads the file again.
+    if (entry === null || entry.log !== null) return this.#readTopicId(topic, partition);
+    return entry.foundTopicId ??= this.#readTopicId(topic, partition);
+  }
+
+  #readTopicId(topic: string, partition: number): Uuid | null {
     const path = `${this.dir}/${partitionDirectoryName(topic, partition)}/${PARTITION_METADATA_FILE}`;
     const bytes = this.#disk.readAll(path);
     const metadata = bytes === null ? null : parsePartitionMetadata(bytes);
@@ -672,7 +679,8 @@ export class LogDirectory {
 
   #isOfTopic(entry: PartitionEntry, topicId: Uuid): boolean {
     const path = `${this.dir}/${partitionDirectoryName(entry.topic, entry.partition)}`;
-    const found = this.topicIdOnDisk(entry.topic, entry.partition);
+    const found = this.#readTopicId(entry.topic, entry.partition);
+    entry.foundTopicId = null;
     if (found !== null) return found === topicId;
     if (!this.#disk.isDirectory(path)) return true; // a log that never had files, opened again
     this.#logger.warn("partition.metadata is missing or damaged, and written again", { path });

@@ -1,3 +1,4 @@
+import type { Uuid } from "../../core/base/uuid.ts";
 import type { Log } from "../log/log.ts";
 import type { UpkeepEntry } from "./directory_upkeep.ts";
 
@@ -11,6 +12,8 @@ export interface PartitionEntry {
   outlook: UpkeepEntry["outlook"];
   /** Why it could not be opened when that was last tried. */
   failure: Error | null;
+  /** In `partition.metadata`, if that was read since the log was last opened. */
+  foundTopicId: Uuid | null;
   /** See LogDirectory.distrust. */
   isStranger: boolean;
   /** A follower is removing the end of this log, and fetches again whatever follows its valid batches. */
@@ -57,6 +60,7 @@ const NEW_ENTRY = {
   needsRecovery: false,
   outlook: null,
   failure: null,
+  foundTopicId: null,
   isStranger: false,
   isTruncating: false,
 };

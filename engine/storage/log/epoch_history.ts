@@ -58,7 +58,7 @@ export class EpochHistory {
     const kept = this.#entries.filter((entry) =>
       entry.epoch < epoch && entry.startOffset < startOffset
     );
-    this.#entries = [...kept, { epoch, startOffset }];
+    this.#entries = kept.concat({ epoch, startOffset });
     return true;
   }
 

@@ -111,24 +111,20 @@ export class Log {
   readonly dir: string;
   /** What opening found and did. */
   readonly recovery: RecoveryReport;
-  readonly retention: LogRetention;
-  readonly compaction: LogCompaction;
-  readonly damage: LogDamage;
   readonly front: LogFront;
-  readonly tiering: LogTiering;
-  readonly upkeep: LogUpkeep;
 
   readonly #core: LogCore;
-  readonly #environment: LogEnvironment;
   #config: LogConfig;
   readonly #producers: ProducerState;
   readonly #epochs: EpochHistory;
-  readonly #segments: LogSegments;
+  #retention: LogRetention | null = null;
+  #compaction: LogCompaction | null = null;
+  #damage: LogDamage | null = null;
+  #tiering: LogTiering | null = null;
   #state: "active" | "idle" | "closing" | "closed" = "active";
   #watcher: LogWatcher | null = null;
 
   private constructor(options: LogOptions, recovered: RecoveredLog) {
-    this.#environment = options.environment;
     this.#config = options.config;
     this.dir = options.dir;
     this.topic = options.topic;
@@ -138,14 +134,9 @@ export class Log {
     this.#producers = recovered.producers;
     this.#epochs = recovered.epochs;
     const core = this.#core = new LogCore(this, options, recovered);
-    this.#segments = core.segments;
     finishRecovery(recovered, options, core);
-    this.tiering = new LogTiering(core);
     this.front = new LogFront(core, options.isStartKnown);
-    this.retention = new LogRetention(core, this.tiering, this.front);
-    this.compaction = new LogCompaction(core, options.purgedBelow);
-    this.damage = new LogDamage(core);
-    this.upkeep = new LogUpkeep(core);
+    if ((options.purgedBelow ?? 0) > 0) this.#compaction = new LogCompaction(core, options.purgedBelow);
   }
 
   /**
@@ -157,6 +148,36 @@ export class Log {
     const compacted = isCompacted(options.config) || options.wasCompacted === true;
     const kind = { isCompacted: compacted, isTiered: options.config.remoteStorageEnable };
     return new Log(options, recoverLog({ ...options, ...kind, isRaft: options.policy.isRaft, settings }));
+  }
+
+  // Parts. Most are made at their first use, because a node may have a hundred thousand logs.
+
+  get #environment(): LogEnvironment {
+    return this.#core.environment;
+  }
+
+  get #segments(): LogSegments {
+    return this.#core.segments;
+  }
+
+  get retention(): LogRetention {
+    return this.#retention ??= new LogRetention(this.#core, this);
+  }
+
+  get compaction(): LogCompaction {
+    return this.#compaction ??= new LogCompaction(this.#core);
+  }
+
+  get damage(): LogDamage {
+    return this.#damage ??= new LogDamage(this.#core);
+  }
+
+  get tiering(): LogTiering {
+    return this.#tiering ??= new LogTiering(this.#core);
+  }
+
+  get upkeep(): LogUpkeep {
+    return new LogUpkeep(this.#core);
   }
 
   /** Not to be kept across a wait: a log that becomes idle gets another. */
@@ -185,7 +206,7 @@ export class Log {
   activate(): void {
     if (this.#state !== "idle") return;
     this.#state = "active";
-    this.retention.forgetOutlook();
+    this.#retention?.forgetOutlook();
     this.#watcher?.activated(this);
   }
 
@@ -317,7 +338,8 @@ export class Log {
   /** Records above the log start are known to be corrupt or missing. */
   get isDamaged(): boolean {
     if (this.front.missingBelow !== null) return true;
-    return this.damage.known.some(({ ranges }) => ranges.some(({ to }) => to > this.#core.logStartOffset));
+    const known = this.#damage?.known ?? [];
+    return known.some(({ ranges }) => ranges.some(({ to }) => to > this.#core.logStartOffset));
   }
 
   /** The disk keeps it from storing records that it was given. */
@@ -330,17 +352,12 @@ export class Log {
   configure(config: LogConfig): void {
     this.activate();
     if (!config.remoteStorageEnable) {
-      this.tiering.forgetCopies();
+      this.#tiering?.forgetCopies();
       this.#core.moveStart(this.localStartOffset);
     }
     this.#config = config;
     this.#segments.configure(config);
     this.#core.pathInUse?.writer.configure(config);
-  }
-
-  /** Called when a failed write has taken the log's end back, before any offset is assigned again. One listener. */
-  onUndone(listener: (error: Error) => void): void {
-    this.#core.onUndone = listener;
   }
 
   // Writing

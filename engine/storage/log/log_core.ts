@@ -37,8 +37,8 @@ export class LogCore implements LogParts {
   readonly isScannedWhole: boolean;
   readonly replica: ReplicaCheckpoints | null;
   changes: number;
+  tidyChanges = 0;
   logStartOffset: Offset;
-  onUndone: ((error: Error) => void) | null = null;
   #path: WritePath | null = null;
   #state: WriteState | null;
   /** Why the log was closed. An error takes long to make, and most logs have nobody to tell. */
@@ -99,6 +99,7 @@ export class LogCore implements LogParts {
     if (this.#path === null) return;
     this.#state = this.#path.release();
     this.#path = null;
+    this.progress.shrink();
   }
 
   close(reason: () => Error): void {
@@ -173,6 +174,6 @@ export class LogCore implements LogParts {
   undone(error: Error): void {
     // The undo may have brought back epochs from before the log's start.
     if (this.logStartOffset > 0) this.log.epochs.truncateFromStart(this.logStartOffset);
-    this.onUndone?.(error);
+    this.progress.undone(error);
   }
 }

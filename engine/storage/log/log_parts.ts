@@ -37,6 +37,8 @@ export interface LogParts {
   readonly replica: ReplicaCheckpoints | null;
   /** Counts appends, rolls and every other change that leaves a shutdown something to write. */
   changes: number;
+  /** `changes` when the files were last as a clean shutdown leaves them. */
+  tidyChanges: number;
   rollAtEnd(): Soon<void>;
   moveStart(offset: Offset): void;
   /** A failed write has taken the log's end back. */

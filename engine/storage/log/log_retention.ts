@@ -9,20 +9,23 @@ import type { LogParts } from "./log_parts.ts";
 import type { LogTiering } from "./log_tiering.ts";
 import { noteSkippedFront } from "./skipped_front.ts";
 
+interface Others {
+  readonly tiering: LogTiering;
+  readonly front: LogFront;
+}
+
 /** Deletes whole segments according to retention.ms, retention.bytes and the log start offset. */
 export class LogRetention {
   readonly #parts: LogParts;
-  readonly #tiering: LogTiering;
-  readonly #front: LogFront;
+  readonly #others: Others;
   #expiredBelow = 0;
   /** Of an idle log: nothing expires between these two times. A clock that is set back can expire segments too. */
   #checkedMs = 0;
   #outlookMs = 0;
 
-  constructor(parts: LogParts, tiering: LogTiering, front: LogFront) {
+  constructor(parts: LogParts, others: Others) {
     this.#parts = parts;
-    this.#tiering = tiering;
-    this.#front = front;
+    this.#others = others;
   }
 
   /** Retention has moved the start of a replica to this offset, maybe before it has deleted the segments. */
@@ -75,7 +78,7 @@ export class LogRetention {
     const { count: expired, nextMs } = yield* segments.countExpired(() => {
       const { config, logEndOffset, logStartOffset } = log;
       // Missing records may be newer than the segment after them, and the other replicas would follow this start.
-      const limits = this.#front.missingBelow === null ? config : { ...config, retentionMs: -1 };
+      const limits = this.#others.front.missingBelow === null ? config : { ...config, retentionMs: -1 };
       return { config: withLocalRetention(limits), logEndOffset, logStartOffset, highWatermark, nowMs };
     });
     if (expired === 0 && log.isIdle) {
@@ -135,7 +138,7 @@ export class LogRetention {
   *#countCopied(expired: number): Steps<number> {
     const { all, sealed } = this.#parts.segments;
     const { logStartOffset } = this.#parts.log;
-    const { copiedUpTo, persistedStart } = this.#tiering;
+    const { copiedUpTo, persistedStart } = this.#others.tiering;
     const isStartSafe = logStartOffset <= Math.max(persistedStart, all[0]!.baseOffset);
     const safeUpTo = isStartSafe ? Math.max(copiedUpTo, logStartOffset) : persistedStart;
     const copied = sealed.filter((_, at) => all[at + 1]!.baseOffset <= safeUpTo).length;

@@ -61,6 +61,8 @@ interface HalfSwap {
   readonly delayMs: number;
 }
 
+const NO_SEGMENTS: readonly never[] = [];
+
 const SETTINGS = new WeakMap<LogConfig, SegmentSettings>();
 
 /** What of a topic's configs a segment needs. */
@@ -100,7 +102,7 @@ export class LogSegments {
   /** For reading; replaced when the set changes. */
   #all: readonly ReadableSegment[];
   #rollJitterMs = 0;
-  #planned: ActiveSegment[] = [];
+  #planned: readonly ActiveSegment[] = NO_SEGMENTS;
   /** Of the retention that waits for the disk. */
   #retention: Promise<unknown> | null = null;
   /** Of the compaction that is putting its segment in place. */
@@ -109,9 +111,9 @@ export class LogSegments {
   #halfSwapped: HalfSwap | null = null;
   #isClosed = false;
   /** Segments that have their `.deleted` names and wait to be removed. */
-  readonly #deletions = new Map<SealedSegment, Deletion>();
+  #deletions: Map<SealedSegment, Deletion> | null = null;
   /** Sealed files that are being trimmed, deletions that are being synced. */
-  readonly #releases = new Set<Promise<void>>();
+  #releases: Set<Promise<void>> | null = null;
   /** The last one that retention took: the device may not know yet that it is gone. */
   #lastDeleted: SealedSegment | null = null;
   #deletionSync: Promise<void> | null = null;
@@ -121,7 +123,7 @@ export class LogSegments {
     this.#dir = options.dir;
     this.#writing = options.writing;
     this.#snapshots = options.snapshots;
-    this.#sealed = options.sealed;
+    this.#sealed = options.sealed.length > 0 ? options.sealed : NO_SEGMENTS;
     this.#active = options.active;
     this.#all = this.#list();
   }
@@ -178,21 +180,23 @@ export class LogSegments {
   plan(baseOffset: Offset, config: LogConfig): void {
     const { clock, disk, random } = this.#environment;
     const settings = segmentSettings(config);
-    this.#planned.push(ActiveSegment.plan(disk, this.#dir, baseOffset, settings, clock.wallMs()));
+    this.#planned = [...this.#planned, ActiveSegment.plan(disk, this.#dir, baseOffset, settings, clock.wallMs())];
     const jitter = Math.min(config.segmentJitterMs, config.segmentMs);
     this.#rollJitterMs = jitter > 0 ? random.below(jitter) : 0;
   }
 
   /** Forgets the planned segments, and the batches that are not written. */
   forgetUnwritten(): void {
-    for (const segment of this.#planned.splice(0)) segment.close();
+    for (const segment of this.#planned) segment.close();
+    this.#planned = NO_SEGMENTS;
     this.#active?.forgetUnwritten();
   }
 
   /** The first planned segment gets its file and is the active one, behind `sealed`. */
   *start(sealed: SealedSegment | null = null): Steps {
     yield* this.#planned[0]!.createFile(this.#environment.disk);
-    this.#active = this.#planned.shift()!;
+    this.#active = this.#planned[0]!;
+    this.#planned = this.#planned.length > 1 ? this.#planned.slice(1) : NO_SEGMENTS;
     if (sealed !== null) this.#sealed = [...this.#sealed, sealed];
     this.#all = this.#list();
     this.#commit.touchFile(this.#active.files.log);
@@ -265,8 +269,8 @@ export class LogSegments {
     const release = work.catch((error: unknown) => {
       if (!(error instanceof DiskFault)) throw error;
     });
-    this.#releases.add(release);
-    void release.finally(() => this.#releases.delete(release));
+    const releases = (this.#releases ??= new Set()).add(release);
+    void release.finally(() => releases.delete(release));
   }
 
   /** Replaces the empty active segment by the planned one, for a batch that spans the log start. */
@@ -290,7 +294,7 @@ export class LogSegments {
 
   /** Removes now what waits for its delay. */
   hurryDeletions(): void {
-    for (const { remove, cancel } of [...this.#deletions.values()]) {
+    for (const { remove, cancel } of [...this.#deletions?.values() ?? []]) {
       cancel();
       remove();
     }
@@ -430,12 +434,12 @@ export class LogSegments {
     for (const file of segment.files) this.#commit.forgetFile(file);
     if (snapshot !== null) this.#commit.forgetFile(snapshot);
     const remove = () => {
-      this.#deletions.delete(segment);
+      this.#deletions?.delete(segment);
       // The next start removes it, as it does what a fault leaves.
       if (disk.fault === null) this.#goOnBeside(removeFiles(segment, snapshot));
     };
     const cancel = this.#isClosed ? ignore : clock.after(delayMs, remove);
-    this.#deletions.set(segment, { snapshot, remove, cancel });
+    (this.#deletions ??= new Map()).set(segment, { snapshot, remove, cancel });
   }
 
   // Compaction
@@ -447,14 +451,13 @@ export class LogSegments {
 
   /** `ended` has nothing to wait for, and no swap is half done. */
   get isQuiet(): boolean {
-    return this.#retention === null && !this.isSwapping && this.#releases.size === 0;
+    return this.#retention === null && !this.isSwapping && (this.#releases?.size ?? 0) === 0;
   }
 
   /** For a log whose files are all fsynced, and that has no write path. Readers keep the handles that they hold. */
   closeIdleFiles(): void {
     this.#snapshots.close();
-    this.#active?.files.forgetIndexHandles();
-    this.#active?.files.closeIdle();
+    this.#active?.shrink();
     for (const segment of this.#sealed) segment.files.closeIdle();
   }
 
@@ -462,7 +465,7 @@ export class LogSegments {
   async ended(): Promise<void> {
     await this.#swap;
     if (this.#retention !== null) await this.#retention;
-    await Promise.all(this.#releases);
+    await Promise.all(this.#releases ?? []);
   }
 
   /**
@@ -560,14 +563,14 @@ export class LogSegments {
   /** Nothing changes any more; what waits to be removed is left to the next start. Files stay readable. */
   stop(): void {
     this.#isClosed = true;
-    for (const { cancel } of this.#deletions.values()) cancel();
+    for (const { cancel } of this.#deletions?.values() ?? []) cancel();
     for (const segment of this.#sealed) segment.unmap();
   }
 
   /** The directory has another name now. */
   movedTo(dir: string): void {
     const replaced = this.#halfSwapped?.old ?? [];
-    for (const segment of [...this.#deletions.keys(), ...replaced, ...this.#sealed, this.#active]) {
+    for (const segment of [...this.#deletions?.keys() ?? [], ...replaced, ...this.#sealed, this.#active]) {
       for (const file of segment?.files ?? []) file.moved(dir + file.path.slice(this.#dir.length));
     }
   }
@@ -575,11 +578,11 @@ export class LogSegments {
   /** Lets go of the descriptors. */
   close(): void {
     assert(this.#isClosed, "files closed that may still change", this.#dir);
-    for (const [segment, { snapshot }] of this.#deletions) {
+    for (const [segment, { snapshot }] of this.#deletions ?? []) {
       segment.close();
       snapshot?.close();
     }
-    this.#deletions.clear();
+    this.#deletions = null;
     for (const segment of this.#halfSwapped?.old ?? []) segment.close();
     for (const segment of this.#sealed) segment.close();
     for (const segment of [this.#active, ...this.#planned]) segment?.close();
@@ -587,7 +590,7 @@ export class LogSegments {
   }
 
   #list(): readonly ReadableSegment[] {
-    return this.#active === null ? this.#sealed : [...this.#sealed, this.#active];
+    return this.#active === null ? this.#sealed : (this.#sealed as readonly ReadableSegment[]).concat(this.#active);
   }
 }
 

@@ -5,7 +5,6 @@ import type { LogParts } from "./log_parts.ts";
 /** Writes an open log's indexes and producer state, to shorten recovery and shutdown. Fails with DiskFault. */
 export class LogUpkeep {
   readonly #parts: LogParts;
-  #tidyChanges = 0;
 
   constructor(parts: LogParts) {
     this.#parts = parts;
@@ -30,7 +29,7 @@ export class LogUpkeep {
 
   /** The files are as a clean shutdown leaves them. */
   get isTidy(): boolean {
-    return this.#parts.changes === this.#tidyChanges;
+    return this.#parts.changes === this.#parts.tidyChanges;
   }
 
   /** The first step of tidy_logs.ts. Returns the change count for the other two, or null to skip this log. */
@@ -51,7 +50,7 @@ export class LogUpkeep {
 
   /** The caller has flushed both steps. */
   tidied(changes: number): void {
-    this.#tidyChanges = Math.max(this.#tidyChanges, changes);
+    this.#parts.tidyChanges = Math.max(this.#parts.tidyChanges, changes);
   }
 
   *#unlessChanged(changes: number, steps: Steps): Steps {

@@ -114,6 +114,15 @@ export function recoverLog(options: RecoveryOptions): RecoveredLog {
   return new LogRecovery(options).run();
 }
 
+const NOTHING_DONE: RecoveryReport = {
+  scannedSegments: 0,
+  scannedBytes: 0,
+  truncatedBytes: 0,
+  deletedSegments: 0,
+  mendedEpochs: 0,
+  notes: [],
+};
+
 /** Its rows are large, and one recovery runs at a time. */
 let sharedScan: RunScan | null = null;
 
@@ -182,6 +191,7 @@ class LogRecovery {
     const localStart = Math.max(logStartOffset, this.#firstBase) as Offset;
     if (this.#epochs.entries.length > 0) this.#reachBack(localStart);
     else this.#readEpochs(localStart);
+    const notes = [...this.#notes, ...this.#mender.notes];
     return {
       sealed: this.#sealed,
       active: this.#active,
@@ -196,13 +206,13 @@ class LogRecovery {
       writtenFiles: this.#writtenFiles,
       indexFiles: this.#indexFiles,
       namesChanged: this.#namesChanged,
-      report: {
+      report: this.#scannedLogs.length + notes.length === 0 ? NOTHING_DONE : {
         scannedSegments: this.#scannedLogs.length,
         scannedBytes: this.#scannedBytes,
         truncatedBytes: this.#truncatedBytes,
         deletedSegments: this.#deletedSegments,
         mendedEpochs: this.#mender.notes.length,
-        notes: [...this.#notes, ...this.#mender.notes],
+        notes,
       },
     };
   }

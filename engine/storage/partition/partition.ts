@@ -129,15 +129,15 @@ export class Partition {
   /** Of a partition with several replicas. */
   #sharedHighWatermark: Offset | null = null;
   /** They wait for `#sharedHighWatermark`. */
-  readonly #commits = new OffsetWaiters();
+  #commits: OffsetWaiters | null = null;
   /** Null until a follower outside the ISR has fetched. */
   #copying: CopyingFollowers | null = null;
   #isGone = false;
   #yielded: { readonly successor: Successor; readonly inEpoch: LeaderEpoch } | null = null;
   /** Of its whole topic. */
   readonly traffic: Traffic;
-  readonly #waiters = new Set<PartitionWaiter>();
-  readonly #endListeners = new Set<TransactionEndListener>();
+  #waiters: Set<PartitionWaiter> | null = null;
+  #endListeners: Set<TransactionEndListener> | null = null;
   #appendListener: ((records: readonly Uint8Array[]) => void) | null = null;
   /** Appends that are being prepared, in order: later ones queue behind. */
   #preparing: Promise<unknown> | null = null;
@@ -154,8 +154,18 @@ export class Partition {
   }
 
   #listenTo(log: Log): void {
-    log.progress.listen(() => this.#logMoved());
-    log.onUndone((error) => this.#commits.rejectBeyond(this.#log.logEndOffset, error));
+    log.progress.listen(this);
+  }
+
+  /** For the log. */
+  onLogMoved(): void {
+    this.#advance();
+    this.#wake();
+  }
+
+  /** For the log. */
+  onLogUndone(error: Error): void {
+    this.#commits?.rejectBeyond(this.#log.logEndOffset, error);
   }
 
   /** Another one after a cut. */
@@ -225,7 +235,7 @@ export class Partition {
     if (this.#sharedHighWatermark === null) return;
     this.#sharedHighWatermark = null;
     this.#log.progress.commitAlone();
-    for (const waiter of this.#commits.takeAll()) this.#log.whenSettled(waiter);
+    for (const waiter of this.#commits?.takeAll() ?? []) this.#log.whenSettled(waiter);
   }
 
   /** Leads one replica of several, from a new epoch on or with another state of the same one. */
@@ -297,11 +307,6 @@ export class Partition {
     return this.#sharedHighWatermark;
   }
 
-  #logMoved(): void {
-    this.#advance();
-    this.#wake();
-  }
-
   /** Which followers count for the high watermark may have changed. */
   isrMoved(): void {
     this.#advance();
@@ -326,7 +331,7 @@ export class Partition {
     this.#sharedHighWatermark = highWatermark;
     this.#log.progress.commitTo(highWatermark);
     this.#wake();
-    this.#commits.release(highWatermark);
+    this.#commits?.release(highWatermark);
   }
 
   /** Compaction has removed tombstones or transaction markers, or will. */
@@ -378,7 +383,7 @@ export class Partition {
     if (by === "leader" && appended.isPending) this.#noteAwaited(appended, by);
     if (by === "leader" || this.#role === ALONE) return appended.whenSettled(waiter);
     const outcome = this.#awaitCommit(appended);
-    if (outcome === "pending") this.#commits.add(waiter);
+    if (outcome === "pending") (this.#commits ??= new OffsetWaiters()).add(waiter);
     else waiter.onAck(outcome);
   }
 
@@ -386,7 +391,8 @@ export class Partition {
   committed(appended: Appended): Promise<void> {
     if (this.#role === ALONE) return appended.settled;
     const outcome = this.#awaitCommit(appended);
-    if (outcome === "pending") return this.#commits.promiseFor(appended.endOffset, appended.write);
+    const { endOffset, write } = appended;
+    if (outcome === "pending") return (this.#commits ??= new OffsetWaiters()).promiseFor(endOffset, write);
     return outcome === null ? SETTLED : rejectedWith(outcome);
   }
 
@@ -405,7 +411,7 @@ export class Partition {
 
   /** An error takes long to make, and thousands of idle partitions may stop leading at once. */
   #rejectCommits(): void {
-    if (!this.#commits.isEmpty) this.#commits.rejectAll(this.#notLeading());
+    if (this.#commits?.isEmpty === false) this.#commits.rejectAll(this.#notLeading());
   }
 
   #notLeading(): KafkaError {
@@ -443,7 +449,7 @@ export class Partition {
     this.#copying = null;
     this.#listenTo(log);
     const lost = new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, `${this.topic}-${this.index} was truncated`);
-    this.#commits.rejectBeyond(log.logEndOffset, lost);
+    this.#commits?.rejectBeyond(log.logEndOffset, lost);
     if (this.#role === ALONE) this.#commitAlone();
     if (this.#sharedHighWatermark === null) return;
     log.progress.sharesCommits = true;
@@ -494,7 +500,7 @@ export class Partition {
       return { ok: false, errorCode: ErrorCode.NOT_ENOUGH_REPLICAS, message, logStartOffset };
     }
     const result = this.log.appender.appendMarker(end, this.#leaderEpoch);
-    if (result.ok && this.#endListeners.size > 0) {
+    if (result.ok && (this.#endListeners?.size ?? 0) > 0) {
       void this.committed(result).then(() => this.#tellEnd(end), ignore);
     }
     return result;
@@ -502,12 +508,12 @@ export class Partition {
 
   /** Called for every marker from now on, when it is stable and before its append is settled. */
   onTransactionEnd(listener: TransactionEndListener): Cancel {
-    this.#endListeners.add(listener);
-    return () => this.#endListeners.delete(listener);
+    const listeners = (this.#endListeners ??= new Set()).add(listener);
+    return () => listeners.delete(listener);
   }
 
   #tellEnd({ producerId, producerEpoch, committed }: TransactionEnd): void {
-    for (const listener of this.#endListeners) listener(producerId, producerEpoch, committed);
+    for (const listener of this.#endListeners ?? []) listener(producerId, producerEpoch, committed);
   }
 
   /** See LogAppender.startVerification. */
@@ -702,8 +708,8 @@ export class Partition {
 
   /** Called after every progress from now on, until cancelled; once more when the partition goes. */
   wait(waiter: PartitionWaiter): Cancel {
-    this.#waiters.add(waiter);
-    return () => this.#waiters.delete(waiter);
+    const waiters = (this.#waiters ??= new Set()).add(waiter);
+    return () => waiters.delete(waiter);
   }
 
   /** The end: wakes every waiter for the last time. Closing or discarding the log is the caller's. */
@@ -711,11 +717,12 @@ export class Partition {
     this.#isGone = true;
     this.#rejectCommits();
     this.#wake();
-    this.#waiters.clear();
-    this.#endListeners.clear();
+    this.#waiters?.clear();
+    this.#endListeners?.clear();
   }
 
   #wake(): void {
+    if (this.#waiters === null) return;
     for (const waiter of this.#waiters) waiter.onProgress();
   }
 

@@ -33,11 +33,11 @@ export class ProducerSnapshots {
   readonly #crc32c: Crc32c;
   #offsets: Offset[];
   /** Files of a crashed run: only when the same is to be written are they used again. */
-  readonly #doubted = new Set<Offset>();
+  #doubted: Set<Offset> | null = null;
   /** The one within the active segment, if any. */
   #checkpointed: Offset | null = null;
   /** Handles of the files written here: each may still wait for a sync when its file goes. */
-  readonly #written = new Map<Offset, DiskFile>();
+  #handles: Map<Offset, DiskFile> | null = null;
   #writing: DiskFile | null = null;
 
   constructor(environment: LogEnvironment, dir: string, offsets: readonly Offset[], crc32c: Crc32c) {
@@ -49,6 +49,10 @@ export class ProducerSnapshots {
 
   get #disk(): Disk {
     return this.#environment.disk;
+  }
+
+  get #written(): Map<Offset, DiskFile> {
+    return (this.#handles ??= new Map());
   }
 
   get offsets(): readonly Offset[] {
@@ -100,7 +104,7 @@ export class ProducerSnapshots {
       return this.#offsets.includes(offset) ? this.#handleOf(offset) : null;
     }
     const bytes = yield* this.#encode(frozen);
-    if (this.#doubted.delete(offset)) {
+    if (this.#doubted?.delete(offset) === true) {
       const stored = this.#disk.readAll(this.#path(offset));
       if (stored !== null && Buffer.compare(stored, bytes) === 0) {
         this.#offsets.push(offset);
@@ -199,14 +203,14 @@ export class ProducerSnapshots {
 
   /** Takes the files above `offset` out of use: they may describe what is no longer there. */
   doubtAbove(offset: Offset): void {
-    for (const doubtful of this.#offsets) if (doubtful > offset) this.#doubted.add(doubtful);
+    for (const doubtful of this.#offsets) if (doubtful > offset) (this.#doubted ??= new Set()).add(doubtful);
     this.#offsets = this.#offsets.filter((each) => each <= offset);
   }
 
   /** Removes the doubted files that were not written again. */
   removeDoubted(): void {
-    for (const offset of this.#doubted) this.#remove(offset);
-    this.#doubted.clear();
+    for (const offset of this.#doubted ?? []) this.#remove(offset);
+    this.#doubted = null;
   }
 
   /** Removes the files above `offset`: they describe what is no longer there. */
@@ -261,8 +265,8 @@ export class ProducerSnapshots {
   /** Lets go of the descriptors. */
   close(): void {
     this.#writing?.close();
-    for (const file of this.#written.values()) file.close();
-    this.#written.clear();
+    for (const file of this.#handles?.values() ?? []) file.close();
+    this.#handles = null;
   }
 
   #remove(offset: Offset): void {

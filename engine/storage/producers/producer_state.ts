@@ -31,6 +31,13 @@ const PRODUCER_EPOCH_MAX = 2 ** 15 - 1;
 
 const EXPIRED_AT_ONCE = 1024;
 
+/** Most logs never see a transaction, so their maps are this one until `own` replaces it. */
+const NONE = new Map<never, never>();
+
+function own<Key, Value>(map: Map<Key, Value>): Map<Key, Value> {
+  return map === NONE ? new Map() : map;
+}
+
 /** The batch was appended before; these were its offsets. */
 export interface DuplicateBatch {
   readonly kind: "duplicate";
@@ -79,12 +86,12 @@ interface UndeliveredEnd {
  */
 export class ProducerState {
   readonly #expirationMs: () => number;
-  readonly #entries = new Map<number, ProducerEntry>();
+  #entries: Map<number, ProducerEntry> = NONE;
   /** First offset of each open transaction -> its producer, ascending (P2). */
-  #open = new Map<Offset, number>();
+  #open: Map<Offset, number> = NONE;
   #undelivered: UndeliveredEnd[] = [];
   /** Transactions about to begin here, by producer: their coordinator is being asked. */
-  readonly #guards = new Map<number, VerificationGuard>();
+  #guards: Map<number, VerificationGuard> = NONE;
   #endOffset: Offset = 0 as Offset;
   /** Entries of an earlier generation are frozen. */
   #generation = 0;
@@ -149,7 +156,7 @@ export class ProducerState {
       return held;
     }
     const guard = new VerificationGuard(producerEpoch, baseSequence, bumpsEpoch, nowMs);
-    this.#guards.set(producerId, guard);
+    this.#guards = own(this.#guards).set(producerId, guard);
     return guard;
   }
 
@@ -318,7 +325,7 @@ export class ProducerState {
     const isTransactional = (batch.attributes & TRANSACTIONAL_BIT) !== 0;
     if (isTransactional && entry.currentTxnFirstOffset === NO_OFFSET) {
       entry.currentTxnFirstOffset = baseOffset;
-      this.#open.set(baseOffset, entry.producerId);
+      this.#open = own(this.#open).set(baseOffset, entry.producerId);
     }
     return null;
   }
@@ -376,7 +383,7 @@ export class ProducerState {
     for (const undo of undos) {
       for (let before = undo.producers; before !== null; before = before.next) {
         if (before.entry === null) this.#entries.delete(before.producerId);
-        else this.#entries.set(before.producerId, before.entry);
+        else this.#entries = own(this.#entries).set(before.producerId, before.entry);
       }
     }
     this.#endOffset = endOffset;
@@ -419,11 +426,11 @@ export class ProducerState {
 
   /** Starts over from a snapshot that is valid up to `endOffset`. */
   load(entries: readonly ProducerSnapshotEntry[], endOffset: Offset, nowMs: TimestampMs): void {
-    this.#entries.clear();
+    this.#entries = NONE;
     this.#undelivered = [];
     for (const stored of entries) {
       if (this.#isExpired(stored.currentTxnFirstOffset, stored.timestamp, nowMs)) continue;
-      this.#entries.set(stored.producerId, ProducerEntry.fromSnapshot(stored));
+      this.#entries = own(this.#entries).set(stored.producerId, ProducerEntry.fromSnapshot(stored));
     }
     this.#endOffset = endOffset;
     this.#rebuildOpen();
@@ -438,9 +445,9 @@ export class ProducerState {
     const isFrozen = known !== undefined && known.generation !== this.#generation;
     if (!isFrozen && known?.changedIn === undo) return known;
     if (undo !== null) undo.producers = { producerId, entry: known?.copy() ?? null, next: undo.producers };
-    const own = isFrozen ? known.copy() : known;
-    const entry = own ?? new ProducerEntry(producerId, NO_PRODUCER_EPOCH, -1, NO_TIMESTAMP, NO_OFFSET);
-    if (entry !== known) this.#entries.set(producerId, entry);
+    const thawed = isFrozen ? known.copy() : known;
+    const entry = thawed ?? new ProducerEntry(producerId, NO_PRODUCER_EPOCH, -1, NO_TIMESTAMP, NO_OFFSET);
+    if (entry !== known) this.#entries = own(this.#entries).set(producerId, entry);
     entry.generation = this.#generation;
     entry.changedIn = undo;
     return entry;
@@ -452,7 +459,7 @@ export class ProducerState {
       if (entry.currentTxnFirstOffset !== NO_OFFSET) open.push(entry);
     }
     open.sort((one, other) => one.currentTxnFirstOffset - other.currentTxnFirstOffset);
-    this.#open = new Map(open.map((entry) => [entry.currentTxnFirstOffset, entry.producerId]));
+    this.#open = open.length === 0 ? NONE : new Map(open.map((entry) => [entry.currentTxnFirstOffset, entry.producerId]));
   }
 }
 

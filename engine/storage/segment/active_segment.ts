@@ -96,6 +96,8 @@ export const NO_ACCOUNTS: SettledTail = {
 
 const EMPTY: StoredSegment = { sizeBytes: 0, nextOffset: -1 as Offset, hasTxnIndex: false };
 const NOTHING = new Uint8Array(0);
+/** Shared by all segments until their first abort. */
+const NO_ABORTED = new GrowingBytes(TXN_ENTRY_BYTES, NOTHING);
 
 /**
  * ActiveSegment: the tail of one log, the only file that grows.
@@ -121,6 +123,8 @@ export class ActiveSegment implements ReadableSegment {
 
   #offsetIndex: ActiveOffsetIndex | null = null;
   #timeIndex: ActiveTimeIndex | null = null;
+  /** `shrink` has dropped the two indexes, whose files have no entry but that of `#largest`. */
+  #isShrunk = false;
   #txnIndex: GrowingBytes | null;
 
   #nextOffset: Offset;
@@ -156,7 +160,7 @@ export class ActiveSegment implements ReadableSegment {
     this.#room = new RoomAhead(stored.sizeBytes);
     this.#largest = { timestamp: NO_TIMESTAMP, offset: files.baseOffset };
     this.#firstTimestamp = stored.sizeBytes === 0 ? NO_TIMESTAMP : null;
-    this.#txnIndex = stored.hasTxnIndex ? null : new GrowingBytes(TXN_ENTRY_BYTES, NOTHING);
+    this.#txnIndex = stored.hasTxnIndex ? null : NO_ABORTED;
     if (stored.sizeBytes === 0) {
       this.#offsetIndex = new ActiveOffsetIndex(this.baseOffset, settings.segmentIndexBytes, NOTHING);
       this.#timeIndex = new ActiveTimeIndex(this.baseOffset, settings.segmentIndexBytes, NOTHING);
@@ -276,6 +280,7 @@ export class ActiveSegment implements ReadableSegment {
   account(batchBytes: number, lastOffset: Offset, maxTimestamp: TimestampMs): void {
     assert(lastOffset >= this.#nextOffset, "offset goes back", lastOffset, this.#nextOffset);
     assert(lastOffset - this.baseOffset <= SEGMENT_OFFSET_SPAN_MAX, "offset too far", lastOffset);
+    if (this.#isShrunk) this.#loadIndexes();
     if (this.#sizeBytes === 0) this.#firstTimestamp = maxTimestamp;
     if (maxTimestamp > this.#latest.timestamp) {
       this.#largest = { timestamp: maxTimestamp, offset: lastOffset };
@@ -292,6 +297,7 @@ export class ActiveSegment implements ReadableSegment {
 
   /** Goes to the file with the next write. */
   addAborted(aborted: AbortedTransaction): void {
+    if (this.#txnIndex === NO_ABORTED) this.#txnIndex = new GrowingBytes(TXN_ENTRY_BYTES, NOTHING);
     const index = this.#aborted;
     const at = index.push();
     index.bytes.set(encodeTxnEntry(aborted), at);
@@ -428,6 +434,7 @@ export class ActiveSegment implements ReadableSegment {
    * Writes the index entries of written batches that their files lack; makes the files when there are none.
    */
   *persistIndexes(): Steps {
+    if (this.#isShrunk) this.#loadIndexes();
     yield* step.waitFor(this.writeOut());
     if (this.#offsetIndex === null || this.#timeIndex === null) return; // never loaded: as stored
     const { offsetEntries, timeEntries } = this.#settled;
@@ -443,12 +450,25 @@ export class ActiveSegment implements ReadableSegment {
 
   *#finishFiles(): Steps {
     assert(this.#sizeBytes === this.#readableBytes, "finished with unwritten batches");
+    if (this.#isShrunk) this.#loadIndexes();
     if (this.#offsetIndex !== null && this.#timeIndex !== null) {
       this.#timeIndex.appendIfLater(this.#largest.timestamp, this.#largest.offset);
       this.#settled.timeEntries = this.#timeIndex.entries.count;
       yield* this.persistIndexes();
     }
     yield* this.#trim();
+  }
+
+  /** For a finished segment that will not be used for long. Using it again reads no file. */
+  shrink(): void {
+    this.files.forgetIndexHandles();
+    this.files.closeIdle();
+    this.#zeros = null;
+    const [offsets, times] = [this.#offsetIndex, this.#timeIndex];
+    if (offsets?.entries.count !== 0 || times?.entries.count !== 1 || times.entries.persistedCount !== 1) return;
+    if (times.lastTimestamp !== this.#largest.timestamp || times.lastOffset !== this.#largest.offset) return;
+    this.#offsetIndex = this.#timeIndex = null;
+    this.#isShrunk = true;
   }
 
   /** Blocks are reserved behind the end of the log: `seal` leaves them, to be given back off the loop. */
@@ -480,18 +500,21 @@ export class ActiveSegment implements ReadableSegment {
   // Reading
 
   positionBefore(offset: Offset): number {
+    if (this.#isShrunk) return 0;
     const { bytes, count } = this.#offsets.entries;
     const entry = findOffsetEntry(bytes, count, this.baseOffset, offset);
     return entry < 0 ? 0 : entryPosition(bytes, entry);
   }
 
   likelyPosition(offset: Offset): number {
+    if (this.#isShrunk) return -1;
     const { bytes, count } = this.#offsets.entries;
     const position = likelyPosition(bytes, count, this.baseOffset, offset);
     return position < this.#readableBytes ? position : -1;
   }
 
   offsetBeyond(position: number): Offset {
+    if (this.#isShrunk) return this.readableEnd;
     const { bytes, count } = this.#offsets.entries;
     const offset = offsetAtPosition(bytes, count, this.baseOffset, position);
     return offset < 0 ? this.readableEnd : offset;
@@ -531,7 +554,7 @@ export class ActiveSegment implements ReadableSegment {
   }
 
   get #latest(): TimestampOffset {
-    if (this.#timeIndex === null) this.#loadIndexes();
+    if (this.#timeIndex === null && !this.#isShrunk) this.#loadIndexes();
     return this.#largest;
   }
 
@@ -546,9 +569,19 @@ export class ActiveSegment implements ReadableSegment {
 
   /** A clean stop left both index files complete, with the largest timestamp in the last entry. */
   #loadIndexes(): void {
+    if (this.#isShrunk) return this.#restoreIndexes();
     const offsets = readWhole(this.files.offsetIndex, OFFSET_ENTRY_BYTES);
     this.#takeIndexes(offsets, readWhole(this.files.timeIndex, TIME_ENTRY_BYTES));
     this.#settled = this.accounts();
+  }
+
+  #restoreIndexes(): void {
+    const { segmentIndexBytes } = this.#settings;
+    this.#offsetIndex = new ActiveOffsetIndex(this.baseOffset, segmentIndexBytes, NOTHING);
+    this.#timeIndex = new ActiveTimeIndex(this.baseOffset, segmentIndexBytes, NOTHING);
+    this.#timeIndex.appendIfLater(this.#largest.timestamp, this.#largest.offset);
+    this.#timeIndex.entries.markPersisted();
+    this.#isShrunk = false;
   }
 
   #takeIndexes(offsetEntries: Uint8Array, timeEntries: Uint8Array): void {

@@ -58,7 +58,7 @@ describe("group commit", () => {
   test("in mode commit nothing is visible before it is synced, and everything kept by recovery is", async () => {
     const { log, clock, disk } = await openedAndHeld();
     let moves = 0;
-    log.progress.listen(() => moves++);
+    log.progress.listen({ onLogMoved: () => moves++ });
     const second = appended(log, makeBatch(["second"]));
     clock.endTick();
     await microtasks();
