@@ -19,6 +19,7 @@ const SEEDS_MIN: Readonly<Record<Probe, number>> = {
   "batch written without staging": SHORT,
   "producer snapshot between checkpoints": SHORT,
   "producer snapshot is encoded in slices": SHORT,
+  "segment ends are read before the log opens": SHORT,
   "idle log is written again": SHORT,
   "index cache evicts a map": SHORT,
   "logs share a file system sync": SHORT,

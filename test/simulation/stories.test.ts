@@ -21,7 +21,11 @@ test("the consume-transform-produce loop commits transactions", async () => {
   expect(transforms).toBeGreaterThan(0);
 }, 120_000);
 
-test.each(["idle log is written again", "producer snapshot is encoded in slices"] as const)(
+test.each([
+  "idle log is written again",
+  "segment ends are read before the log opens",
+  "producer snapshot is encoded in slices",
+] as const)(
   "the drawn thresholds lead to the probe: %s",
   async (probe) => {
     let isReached = false;

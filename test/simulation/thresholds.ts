@@ -39,6 +39,7 @@ export function drawTuning(world: World): Tuning {
     indexMapsMax: [DEFAULT, 2],
     sharedSyncMin: [DEFAULT, DEFAULT, 4],
     producersPerSlice: [DEFAULT, 1],
+    manySegments: [DEFAULT, 2],
     idleAfterMs: [DEFAULT, 30, 200],
   });
   return {

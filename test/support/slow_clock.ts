@@ -21,7 +21,7 @@ export class SlowClock extends ManualClock {
       await new Promise((resolve) => setImmediate(resolve));
       onTurn();
       if (hasEnded) return ending;
-      this.advance(0);
+      this.jump(0);
       this.endTick();
       await microtasks();
     }

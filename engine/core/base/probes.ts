@@ -11,6 +11,7 @@ export type Probe =
   | "batch written without staging"
   | "producer snapshot between checkpoints"
   | "producer snapshot is encoded in slices"
+  | "segment ends are read before the log opens"
   | "idle log is written again"
   | "index cache evicts a map"
   | "logs share a file system sync"

@@ -14,6 +14,8 @@ import type { Log } from "../log/log.ts";
 import { CLEANER_SETTINGS_DEFAULTS } from "../cleaner/log_cleaner.ts";
 import type { CleanerSettings } from "../cleaner/log_cleaner.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
+import { readSegmentEnds } from "./long_logs.ts";
+import type { UnopenedLog } from "./long_logs.ts";
 import type { OpenLogs } from "./open_logs.ts";
 import { recoverySummary } from "./recovery_summary.ts";
 import type { ReplicaCopies } from "../scrub/copy_stream.ts";
@@ -73,6 +75,9 @@ const RECOVERY_PAUSE_MS = 5;
 /** Between its slices: retention has minutes, and should take a tenth of the processor at most. */
 const RETENTION_PAUSE_MS = 20;
 
+/** Each call of retention walks all segments of a log, so it deletes one for every so many. */
+const SEGMENTS_PER_DELETION = 100;
+
 /** While the disk is nearly full, a lowered retention should not wait minutes for the next check. */
 const RETENTION_WHEN_FULL_MS = 5_000;
 
@@ -91,7 +96,7 @@ export interface PartitionSource {
   readonly storedElsewhereFrom?: (log: Log) => Promise<number | null>;
 }
 
-export interface UpkeepEntry {
+export interface UpkeepEntry extends UnopenedLog {
   readonly topic: string;
   readonly partition: number;
   readonly log: Log | null;
@@ -108,6 +113,8 @@ export interface UpkeepOptions {
   readonly space: SpaceGuard;
   readonly entries: () => Iterable<UpkeepEntry>;
   readonly logs: OpenLogs;
+  /** False once the partition was deleted, moved or set aside. */
+  readonly isCurrent: (entry: UpkeepEntry) => boolean;
   readonly dirOf: (entry: UpkeepEntry) => string;
   readonly openEntry: (entry: UpkeepEntry, topicId: Uuid, config: LogConfig) => Log;
 }
@@ -175,6 +182,7 @@ export class DirectoryUpkeep {
         this.#every(settings.retentionCheckIntervalMs, () => this.#enforceRetention());
       }),
     );
+    void this.#once("long logs", () => this.#openLongLogs());
     this.#recovered = this.#once("recovery", () => this.#recoverRest());
   }
 
@@ -356,7 +364,8 @@ export class DirectoryUpkeep {
     try {
       while (!this.#isStopped && log.isOpen) {
         await log.retention.deletionSync;
-        if (this.#isStopped || !await this.#deleteOldest(log)) return;
+        const countMax = Math.ceil(log.sealedSegments.length / SEGMENTS_PER_DELETION) || 1;
+        if (this.#isStopped || !await this.#deleteOldest(log, countMax)) return;
       }
     } catch (error) {
       this.#tell(log, "retention", error);
@@ -385,15 +394,32 @@ export class DirectoryUpkeep {
     return entry.outlook.expiresAtMs <= nowMs;
   }
 
+  /** Those of a clean stop. Retention and the scrub, too, would take long over the files of a closed one. */
+  #openLongLogs(): Promise<void> {
+    const openIfLong = (entry: UpkeepEntry): unknown => entry.needsRecovery || this.#openIfLong(entry);
+    return this.#work.run(this.#options.entries(), openIfLong, RECOVERY_PAUSE_MS);
+  }
+
+  /** Null: it is not a closed log with many segments. */
+  #openIfLong(entry: UpkeepEntry): Promise<void> | null {
+    const { checkpoints, dirOf, environment, isCurrent } = this.#options;
+    // A segment has at least one offset.
+    if (checkpoints.of(entry.topic, entry.partition).recoveryPoint < environment.thresholds.manySegments) return null;
+    return readSegmentEnds(entry, dirOf(entry), environment, this.#work)?.then(() => {
+      if (!this.#isStopped && isCurrent(entry)) this.#opened(entry);
+      entry.segmentEnds = null;
+    }) ?? null;
+  }
+
   /** Opens what an unclean stop left behind, one after the other, and tells what that came to. */
   async #recoverRest(): Promise<void> {
     const { entries, environment: { clock }, logger } = this.#options;
     const unclean = [...entries()].filter(({ needsRecovery }) => needsRecovery);
     if (unclean.length === 0) return;
     const startedMs = clock.monotonicMs();
-    await this.#work.run(unclean, (entry) => {
-      if (entry.needsRecovery) this.#opened(entry);
-    }, RECOVERY_PAUSE_MS);
+    const recover = (entry: UpkeepEntry): unknown =>
+      entry.needsRecovery && (this.#openIfLong(entry) ?? this.#opened(entry));
+    await this.#work.run(unclean, recover, RECOVERY_PAUSE_MS);
     const tookMs = Math.round(clock.monotonicMs() - startedMs);
     logger.info("logs recovered", { ...recoverySummary(unclean), tookMs });
   }

@@ -200,6 +200,7 @@ export class LogDirectory {
       space: this.space,
       logs: this.#logs,
       entries: () => this.#entries.all(),
+      isCurrent: (entry) => this.#entries.find(entry.topic, entry.partition) === entry,
       dirOf: ({ topic, partition }) => `${this.dir}/${partitionDirectoryName(topic, partition)}`,
       openEntry: (entry, topicId, config) => this.openLog(entry.topic, entry.partition, topicId, config),
     });
@@ -214,7 +215,7 @@ export class LogDirectory {
       ...options,
       checkpoints: this.#checkpoints,
       cleaner: this.#cleaner,
-      entries: () => this.#entries.all(),
+      entries: () => this.#entries.sorted(),
       find: (topic, partition) => this.#entries.find(topic, partition),
       persistLogStarts: () => this.persistLogStarts(),
       addFront: (log, front) => this.truncation.addFront(log, front),
@@ -386,6 +387,8 @@ export class LogDirectory {
 
   #open(topic: string, partition: number, topicId: Uuid, config: LogConfig): Log {
     let entry = this.#entries.find(topic, partition);
+    const segmentEnds = entry?.segmentEnds ?? undefined;
+    if (entry !== null) entry.segmentEnds = null;
     // The checkpoints forget a deleted topic before its name is used again, so a foreign topic id is a loss, too.
     const { highWatermark, recoveryPoint } = this.#checkpoints.of(topic, partition);
     const hadRecords = entry !== null && Math.max(highWatermark ?? 0, recoveryPoint) > 0;
@@ -400,6 +403,7 @@ export class LogDirectory {
       topicId,
       config,
       runEnd: this.#runEndOf(entry),
+      segmentEnds: entry === null ? undefined : segmentEnds,
       ...this.#checkpoints.of(topic, partition),
       ...(this.#environment.hasPeers && entry?.isStranger === false && {
         compactedBelow: this.#checkpoints.compactedBelow(topic, partition),

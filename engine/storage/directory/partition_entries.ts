@@ -10,6 +10,7 @@ export interface PartitionEntry {
   /** The last stop was unclean and the log was not opened since. */
   needsRecovery: boolean;
   outlook: UpkeepEntry["outlook"];
+  segmentEnds: UpkeepEntry["segmentEnds"];
   /** Why it could not be opened when that was last tried. */
   failure: Error | null;
   /** In `partition.metadata`, if that was read since the log was last opened. */
@@ -50,6 +51,13 @@ export class PartitionEntries {
     if (partitions?.size === 0) this.#topics.delete(topic);
   }
 
+  /** By topic and number. Each topic is sorted when it is reached. */
+  *sorted(): Generator<PartitionEntry, void, undefined> {
+    for (const topic of Array.from(this.#topics.keys()).sort()) {
+      yield* Array.from(this.#topics.get(topic)?.values() ?? []).sort((one, other) => one.partition - other.partition);
+    }
+  }
+
   *all(): Generator<PartitionEntry, void, undefined> {
     for (const partitions of this.#topics.values()) yield* partitions.values();
   }
@@ -59,6 +67,7 @@ const NEW_ENTRY = {
   log: null,
   needsRecovery: false,
   outlook: null,
+  segmentEnds: null,
   failure: null,
   foundTopicId: null,
   isStranger: false,

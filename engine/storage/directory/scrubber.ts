@@ -11,6 +11,7 @@ import type { PartitionSource } from "./directory_upkeep.ts";
 import type { Log } from "../log/log.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
 import { SlicedWork } from "../../io/async/sliced_work.ts";
+import { Turn } from "../../io/async/turn.ts";
 import { Findings, placeOf } from "../scrub/findings.ts";
 import type { PartitionDamage } from "../scrub/findings.ts";
 import { damageInRecovery } from "../scrub/recovery_check.ts";
@@ -33,6 +34,7 @@ export interface ScrubberOptions {
   readonly logger: Logger;
   readonly checkpoints: DirectoryCheckpoints;
   readonly cleaner: Pick<LogCleaner, "exclusively">;
+  /** By topic and number. */
   readonly entries: () => Iterable<ScrubEntry>;
   readonly find: (topic: string, partition: number) => ScrubEntry | null;
   readonly persistLogStarts: () => Promise<void>;
@@ -229,9 +231,10 @@ export class Scrubber {
     } = this.#options;
     const resumeAt = this.#note.next;
     const startedMs = resumeAt === null ? clock.wallMs() : this.#note.startedMs;
-    const entries = [...this.#options.entries()].sort(compareNames);
-    await this.#measure(entries);
-    for (const entry of entries) {
+    await this.#measure(this.#options.entries());
+    const turn = new Turn(clock);
+    for (const entry of this.#options.entries()) {
+      if (turn.isOver) await turn.next();
       const order = resumeAt === null ? 1 : compareNames(entry, resumeAt);
       let offset: Offset | null = order < 0 ? null : order === 0 ? resumeAt!.offset : (0 as Offset);
       while (offset !== null && !this.#isPaused) {
@@ -249,7 +252,7 @@ export class Scrubber {
     this.#saveNote();
   }
 
-  async #measure(entries: readonly ScrubEntry[]): Promise<void> {
+  async #measure(entries: Iterable<ScrubEntry>): Promise<void> {
     const {
       dir,
       environment: { disk },

@@ -18,10 +18,24 @@ export interface SegmentNames {
   readonly snapshots: readonly Offset[];
 }
 
-export interface SurveyedLog extends SegmentNames {
+/** Of a segment whose last batch ends with its file. */
+export interface SegmentEnd {
+  readonly sizeBytes: number;
+  readonly endOffset: number;
+}
+
+/** By base offset. */
+export type SegmentEnds = ReadonlyMap<Offset, SegmentEnd>;
+
+interface LogFolder {
   readonly disk: Disk;
   readonly scanner: HeaderScanner;
   readonly dir: string;
+}
+
+export interface SurveyedLog extends SegmentNames, LogFolder {
+  /** Those that were read already. */
+  readonly segmentEnds?: SegmentEnds | undefined;
   /** Compaction may have left gaps between offsets. */
   readonly isCompacted: boolean;
 }
@@ -92,20 +106,29 @@ export function* missingParts(log: SurveyedLog, evidence: Evidence): Generator<S
     if (orphans.has(baseOffset))
       yield { baseOffset, position: 0, endOffset: baseOffset, reason: "the file is missing" };
     if (nextBase === undefined || orphans.has(baseOffset)) continue;
+    const end = log.segmentEnds?.get(baseOffset) ?? readSegmentEnd(log, baseOffset);
+    if (end !== null && (log.isCompacted || end.endOffset >= upTo)) continue;
     const path = segmentPath(log.dir, baseOffset, LOG_SUFFIX);
     const stop = withFile(log.disk, path, (file) => cutIn(log, file, baseOffset, upTo));
     if (stop !== null) yield stop;
   }
 }
 
+/** Reads the headers from the last index entry on. Null: they do not lead to the end of the file. */
+export function readSegmentEnd(log: LogFolder, baseOffset: Offset): SegmentEnd | null {
+  return withFile(log.disk, segmentPath(log.dir, baseOffset, LOG_SUFFIX), (file) => {
+    const sizeBytes = file.size();
+    const indexed = lastIndexed(log, baseOffset);
+    if (indexed.position > 0 && indexed.position >= sizeBytes) return null;
+    const { endOffset, position } = walkHeaders(log.scanner, file, baseOffset, indexed.position, sizeBytes);
+    return position === sizeBytes ? { sizeBytes, endOffset } : null;
+  });
+}
+
 function cutIn(log: SurveyedLog, file: DiskFile, baseOffset: Offset, upTo: number): Stop | null {
   const sizeBytes = file.size();
   const indexed = lastIndexed(log, baseOffset);
   const isIndexInside = indexed.position === 0 || indexed.position < sizeBytes;
-  if (isIndexInside) {
-    const { endOffset, position } = walkHeaders(log.scanner, file, baseOffset, indexed.position, sizeBytes);
-    if (position === sizeBytes && (log.isCompacted || endOffset >= upTo)) return null;
-  }
   // The index may be the file that is wrong.
   const { endOffset, isDense, position } = walkHeaders(log.scanner, file, baseOffset, 0, sizeBytes);
   if (endOffset >= upTo) return null;
@@ -121,7 +144,7 @@ function endsInsideBatch(file: DiskFile, position: number, offset: number): bool
   return position + needed > file.size() && search.batches(position, offset).next().done === true;
 }
 
-function lastIndexed({ dir, disk }: SurveyedLog, baseOffset: Offset): { offset: number; position: number } {
+function lastIndexed({ dir, disk }: LogFolder, baseOffset: Offset): { offset: number; position: number } {
   const path = segmentPath(dir, baseOffset, OFFSET_INDEX_SUFFIX);
   const count = Math.floor(disk.fileSize(path) / OFFSET_ENTRY_BYTES);
   const entry = new Uint8Array(OFFSET_ENTRY_BYTES);

@@ -29,7 +29,7 @@ import { SEGMENT_OPENINGS } from "./segment_opening.ts";
 import type { SegmentOpening } from "./segment_opening.ts";
 import { rebuildSegment, startRebuild } from "./segment_recovery.ts";
 import { MISSING_SEGMENT, missingParts, surveyBreak } from "./log_survey.ts";
-import type { SegmentNames, Stop, SurveyedLog } from "./log_survey.ts";
+import type { SegmentEnds, SegmentNames, Stop, SurveyedLog } from "./log_survey.ts";
 import { rewriteSegment } from "./unwritten_pages.ts";
 import { LogDamaged, verdictOn } from "./verdict.ts";
 import type { Evidence } from "./verdict.ts";
@@ -55,6 +55,7 @@ export interface RecoveryOptions {
   /** See LogOptions. */
   readonly evidence?: Evidence;
   readonly fsyncedOffset?: number;
+  readonly segmentEnds?: SegmentEnds | undefined;
 }
 
 /** What opening found and did; plain data for the log lines of the caller. */
@@ -218,8 +219,8 @@ class LogRecovery {
   }
 
   #requireSegments(names: SegmentNames): void {
-    const { dir, environment: { disk, scanner }, evidence, isCompacted } = this.#options;
-    this.#surveyed = { ...names, disk, scanner, dir, isCompacted };
+    const { dir, environment: { disk, scanner }, evidence, isCompacted, segmentEnds } = this.#options;
+    this.#surveyed = { ...names, disk, scanner, dir, isCompacted, segmentEnds };
     const [stop] = evidence === undefined ? [] : missingParts(this.#surveyed, evidence);
     if (stop !== undefined) this.#requireUndamaged(stop.endOffset, stop);
   }
@@ -341,7 +342,7 @@ class LogRecovery {
       files,
       cache: indexCache,
       nextOffset,
-      sizeBytes: disk.fileSize(files.log.path),
+      sizeBytes: this.#options.segmentEnds?.get(listing.baseOffset)?.sizeBytes ?? disk.fileSize(this.#logPath(listing)),
       hasTxnIndex: listing.hasTxnIndex,
     });
   }

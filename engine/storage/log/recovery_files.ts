@@ -78,7 +78,7 @@ export function finishReplacements(disk: Disk, dir: string, notes: string[] = []
   // These go first, because only the `.deleted` segment beside them shows that it was not lost.
   const abandoned = indexesOfDeleted(found);
   for (const file of abandoned) remove(file, "there is no log file with it");
-  found = found.filter((file) => !abandoned.includes(file));
+  if (abandoned.length > 0) found = found.filter((file) => !abandoned.includes(file));
   // Segments go before their indexes, for `indexesOfDeleted` after another crash.
   const rank = ({ kind }: NamedFile): number => Number(kind !== LOG_SUFFIX);
   const marked = inState(DELETED_SUFFIX).sort((one, other) => rank(one) - rank(other));
@@ -164,13 +164,15 @@ function listFiles(disk: Disk, dir: string): NamedFile[] {
   const found: NamedFile[] = [];
   for (const name of disk.list(dir)) {
     const parsed = parseSegmentFileName(name);
-    if (parsed !== null) found.push({ ...parsed, name });
+    if (parsed !== null) found.push({ baseOffset: parsed.baseOffset, kind: parsed.kind, state: parsed.state, name });
   }
   return found;
 }
 
 function ofKind(files: readonly NamedFile[], kind: SegmentFileKind): Offset[] {
-  return files.filter((file) => file.kind === kind).map((file) => file.baseOffset);
+  const bases: Offset[] = [];
+  for (const file of files) if (file.kind === kind) bases.push(file.baseOffset);
+  return bases;
 }
 
 /** The files in use whose segments the swapped ones replace: bases in [first base, end of the last). */

@@ -72,10 +72,11 @@ export function segmentSizes(disk: Disk, dir: string, entry: ScrubEntry): number
 }
 
 /** False once the log was opened, closed or truncated, or the segment was deleted or compacted. */
-export function isCurrent({ entry, file, log }: ScrubTarget): boolean {
+export function isCurrent({ baseOffset, entry, file, log }: ScrubTarget): boolean {
   if (entry.log !== log) return false;
   if (log === null) return !entry.needsRecovery;
-  return log.isOpen && log.readableSegments.some((segment) => segment.file === file);
+  const segments = log.readableSegments;
+  return log.isOpen && segments[floorIndex(segments, baseOffset)]?.file === file;
 }
 
 function closedBases(disk: Disk, folder: string, { needsRecovery }: ScrubEntry): Offset[] {

@@ -14,6 +14,8 @@ export interface LogThresholds {
   readonly sharedSyncMin: number;
   /** A log that has not changed for this long is idle, and gives up its write path. */
   readonly idleAfterMs: number;
+  /** A log with this many segments is opened in slices after the start, and not only at its first use. */
+  readonly manySegments: number;
   /** A snapshot encodes this many producers in one turn of the event loop. */
   readonly producersPerSlice: number;
 }
@@ -25,5 +27,6 @@ export const LOG_THRESHOLDS: LogThresholds = {
   indexMapsMax: INDEX_MAPS_MAX,
   sharedSyncMin: SHARED_SYNC_MIN,
   idleAfterMs: 2_000,
+  manySegments: 512,
   producersPerSlice: 8192,
 };
