@@ -31,6 +31,11 @@ export class Job {
     return this.#failure?.isLasting === true ? this.#failure.reason : null;
   }
 
+  /** It has succeeded, and only its interval makes it run again. */
+  get isResting(): boolean {
+    return !this.#isRunning && !this.#isWoken && this.#failure === null;
+  }
+
   /** The next `tick` runs it, unless it backs off. */
   wake(): void {
     this.#isWoken = true;

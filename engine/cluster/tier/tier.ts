@@ -11,6 +11,7 @@ import { openObjects, storeSetup } from "../../io/objects/open_objects.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
 import type { RemotePart } from "../../storage/partition/remote_part.ts";
 import { Semaphore } from "../../io/async/semaphore.ts";
+import { SlicedWork } from "../../io/async/sliced_work.ts";
 import type { MetadataImage, TopicImage } from "../metadata/image.ts";
 import { topicsWithCopies } from "../metadata/configs/tiered_topics.ts";
 import { Catalog } from "./catalog/catalog.ts";
@@ -53,9 +54,13 @@ interface ReplicaJobs {
   readonly clean: Job;
   /** When it last had nothing to copy. */
   caughtUpAtMs: number;
+  /** Whether this node owned the store at the last visit. */
+  wasOwner: boolean;
 }
 
 const TICK_MS_MAX = 500;
+/** How often in a task interval the replicas are visited that have nothing to do. */
+const WALKS_PER_INTERVAL = 6;
 /** A new node waits twice this long for another to confirm it. */
 const OWNER_POLL_MS_MAX = 1_000;
 const UNCONFIRMED_MS = 5_000;
@@ -84,7 +89,12 @@ export class Tier {
   readonly #owners = new Map<Uuid, TopicOwner>();
   #scanned: { readonly image: MetadataImage; readonly topics: readonly TopicImage[] } | null = null;
   #refused: { readonly sinceMs: number; logged: string | null } | null = null;
-  #wasOwner = false;
+  /** The replicas that each tick visits. */
+  #busy = new Set<ReplicaJobs>();
+  /** The last visit of all replicas. */
+  #walked: { readonly atMs: number; readonly image: MetadataImage; readonly isOwner: boolean } | null = null;
+  readonly #slices: SlicedWork;
+  #isVisiting = false;
   #cancelTicks: Cancel = () => {};
 
   constructor(parts: TierParts) {
@@ -92,6 +102,7 @@ export class Tier {
     const settings = config.remote!;
     const permits = (name: TieringConfigName): Semaphore => new Semaphore(Number(config.effectiveText(name)));
     const { clock, random } = host.environment;
+    this.#slices = new SlicedWork(clock);
     const setup = storeSetup(settings.address);
     const direct = new DirectTransfers(objects ?? openObjects(setup, clock, random), clock);
     // An object store injected by the platform is not accessible from other threads.
@@ -121,10 +132,21 @@ export class Tier {
 
   /** Called once for every partition, because any topic may become tiered. */
   remotePartOf(partition: Partition): RemotePart {
+    this.#replicaJobs.delete(partition);
+    this.#walked = null;
+    return new RemoteReader(this.#context, this.#downloads, () => this.#jobsOf(partition).replica);
+  }
+
+  #jobsOf(partition: Partition): ReplicaJobs {
+    if (!this.#replicaJobs.has(partition)) this.#replicaJobs.set(partition, this.#newJobs(partition));
+    return this.#replicaJobs.get(partition)!;
+  }
+
+  #newJobs(partition: Partition): ReplicaJobs {
     const context = this.#context;
     const replica = new TieredReplica(context, this.#catalog, partition, () => this.#ownerOf(partition.topicId));
     const where = { topic: partition.topic, partition: partition.index };
-    this.#replicaJobs.set(partition, {
+    return {
       replica,
       retain: new Job(context, where, () => replica.retain()),
       // Retention needs the catalog also while all copiers wait for the store.
@@ -133,8 +155,8 @@ export class Tier {
       ),
       clean: new Job(context, where, () => this.#cleaners.run(() => replica.clean())),
       caughtUpAtMs: context.clock.monotonicMs(),
-    });
-    return new RemoteReader(context, this.#downloads, replica);
+      wasOwner: false,
+    };
   }
 
   start(): void {
@@ -147,6 +169,7 @@ export class Tier {
   /** The owner must also close the partitions and broker connections that running jobs wait for. */
   async stop(): Promise<void> {
     this.#cancelTicks();
+    this.#slices.stop();
     await this.#context.stop();
     await this.#downloads.cache.clear();
   }
@@ -228,7 +251,7 @@ export class Tier {
     for (const topic of [...this.#topics(), ...this.#disabled.topics]) {
       for (const index of topic.partitions.keys()) {
         const partition = this.#context.host.partitions.find(topic.name, index);
-        if (partition !== undefined) yield this.#replicaJobs.get(partition)!;
+        if (partition !== undefined) yield this.#jobsOf(partition);
       }
     }
   }
@@ -243,18 +266,37 @@ export class Tier {
     if (isOwner) this.#jobs.sweep.tick(intervalMs);
     this.#noteRefusal(nowMs);
     this.emptyLeaders.tick();
-    for (const jobs of this.#replicas()) {
-      const { clean, copy, replica, retain } = jobs;
-      if (!isOwner) replica.log.tiering.forgetCopies();
-      if (replica.obstacle === null) jobs.caughtUpAtMs = nowMs;
-      if (isOwner && (!this.#wasOwner || replica.hasSegmentToCopy)) copy.wake();
-      retain.tick(intervalMs);
-      copy.tick(intervalMs);
-      if (isOwner) clean.tick(intervalMs);
-    }
-    this.#wasOwner = isOwner;
+    if (!this.#isVisiting) void this.#visitReplicas(nowMs);
     const { failures } = this.#downloads;
     for (const [key, { atMs }] of failures) if (nowMs - atMs > READ_FAILURE_MS) failures.delete(key);
+  }
+
+  async #visitReplicas(nowMs: number): Promise<void> {
+    const { host, intervalMs } = this.#context;
+    const [{ image }, { isOwner }, walked, busy] = [host, this.#ownership, this.#walked, this.#busy];
+    const isSame = walked?.image === image && walked.isOwner === isOwner;
+    const walksAll = !isSame || nowMs + TICK_MS_MAX > walked.atMs + intervalMs / WALKS_PER_INTERVAL;
+    if (walksAll) this.#walked = { atMs: nowMs, image, isOwner };
+    this.#busy = new Set();
+    this.#isVisiting = true;
+    await this.#slices.run(walksAll ? this.#replicas() : busy, (jobs) => this.#visit(jobs));
+    this.#isVisiting = false;
+  }
+
+  #visit(jobs: ReplicaJobs): void {
+    const [{ clock, host, intervalMs }, { isOwner }] = [this.#context, this.#ownership];
+    const { clean, copy, replica, retain } = jobs;
+    const { log, obstacle, partition } = replica;
+    if (host.partitions.find(partition.topic, partition.index) !== partition) return;
+    if (!isOwner) log.tiering.forgetCopies();
+    if (obstacle === null) jobs.caughtUpAtMs = clock.monotonicMs();
+    if (isOwner && (!jobs.wasOwner || replica.hasSegmentToCopy)) copy.wake();
+    jobs.wasOwner = isOwner;
+    retain.tick(intervalMs);
+    copy.tick(intervalMs);
+    if (isOwner) clean.tick(intervalMs);
+    const isResting = retain.isResting && copy.isResting && (!isOwner || clean.isResting);
+    if (!log.isIdle || obstacle !== null || !isResting) this.#busy.add(jobs);
   }
 
   #noteRefusal(nowMs: number): void {

@@ -35,14 +35,18 @@ const NO_POSITION = { offset: -1 as Offset, file: null, position: 0 };
 export class RemoteReader implements RemotePart {
   readonly #context: TierContext;
   readonly #downloads: Downloads;
-  readonly #replica: TieredReplica;
+  readonly #findReplica: () => TieredReplica;
   /** Caches the pending read, because a fetch polls all its partitions whenever one of them has records. */
   #waiting: { readonly read: RemoteRead; readonly pending: PendingRead } | null = null;
 
-  constructor(context: TierContext, downloads: Downloads, replica: TieredReplica) {
+  constructor(context: TierContext, downloads: Downloads, findReplica: () => TieredReplica) {
     this.#context = context;
     this.#downloads = downloads;
-    this.#replica = replica;
+    this.#findReplica = findReplica;
+  }
+
+  get #replica(): TieredReplica {
+    return this.#findReplica();
   }
 
   planRead(read: RemoteRead): RemotePlan | PendingRead {
