@@ -232,9 +232,10 @@ export class Scrubber {
     const resumeAt = this.#note.next;
     const startedMs = resumeAt === null ? clock.wallMs() : this.#note.startedMs;
     await this.#measure(this.#options.entries());
-    const turn = new Turn(clock);
+    let turn = new Turn(clock);
     for (const entry of this.#options.entries()) {
-      if (turn.isOver) await turn.next();
+      // Skipped and empty logs wait for nothing. A sleep, unlike the end of a tick, ends at a stop.
+      if (turn.isOver) turn = await this.#lifetime.sleep(0).then(() => new Turn(clock));
       const order = resumeAt === null ? 1 : compareNames(entry, resumeAt);
       let offset: Offset | null = order < 0 ? null : order === 0 ? resumeAt!.offset : (0 as Offset);
       while (offset !== null && !this.#isPaused) {
