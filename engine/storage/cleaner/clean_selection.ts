@@ -83,16 +83,17 @@ export function isDirtyEnough(range: DirtyRange, config: LogConfig): boolean {
   return range.dirtyRatio > config.minCleanableDirtyRatio;
 }
 
-/** The dirtiest of those that are worth it: the largest share of dirty bytes; null: none is. */
-export function dirtiest<Log extends { readonly range: DirtyRange; readonly config: LogConfig }>(
-  logs: Iterable<Log>,
-): Log | null {
-  let found: Log | null = null;
-  for (const log of logs) {
-    if (!isDirtyEnough(log.range, log.config)) continue;
-    if (found === null || log.range.dirtyRatio > found.range.dirtyRatio) found = log;
-  }
-  return found;
+/** Those that are worth it, the largest share of dirty bytes first. */
+export function dirtiestFirst<Log extends { readonly range: DirtyRange; readonly config: LogConfig }>(
+  logs: readonly Log[],
+): Log[] {
+  const worthIt = logs.filter(({ config, range }) => isDirtyEnough(range, config));
+  return worthIt.sort((one, other) => other.range.dirtyRatio - one.range.dirtyRatio);
+}
+
+/** Whether time alone can make a log worth a cleaning. */
+export function dependsOnTime({ maxCompactionLagMs, minCompactionLagMs }: LogConfig): boolean {
+  return minCompactionLagMs > 0 || maxCompactionLagMs < INT64_MAX;
 }
 
 /** Index of the segment that holds `offset`, or would; 0 when all start above. */

@@ -13,7 +13,7 @@ import { cleanLog } from "./clean_log.ts";
 import type { CleaningResult, CleaningSettings } from "./clean_log.ts";
 import { CleaningAborted, CleaningBudget, CleaningPace, MATCHED_SLICE_MS_MAX } from "./clean_pace.ts";
 import { SLICE_MS } from "../../io/async/turn.ts";
-import { dirtiest, dirtyRange, isDirtyEnough } from "./clean_selection.ts";
+import { dependsOnTime, dirtiestFirst, dirtyRange, isDirtyEnough } from "./clean_selection.ts";
 import type { CleanableSegment, DirtyRange } from "./clean_selection.ts";
 import type { DirectoryCheckpoints } from "../log/directory_checkpoints.ts";
 import type { Log } from "../log/log.ts";
@@ -53,6 +53,8 @@ export interface LogCleanerOptions {
   readonly checkpoints: DirectoryCheckpoints;
   /** The open logs that may be compacted, as a copy. */
   readonly logs: () => Iterable<Log>;
+  /** `logs` may leave this idle log out until it has changed. */
+  readonly dismiss: (log: Log) => void;
   readonly highWatermarkOf: (log: Log) => Offset;
 }
 
@@ -86,6 +88,9 @@ export class LogCleaner {
   readonly #whenFree = new Map<Log, () => void>();
   readonly #slices: SlicedWork;
   readonly #workers = new Set<Promise<void>>();
+  /** Worth a cleaning at the last look, the dirtiest last. A look after each cleaning would take quadratic time. */
+  #ranked: DirtyLog[] = [];
+  #lookedAtMs = -Infinity;
   #cancelWait: Cancel = () => {};
   #isStarted = false;
   #isStopped = false;
@@ -274,34 +279,64 @@ export class LogCleaner {
     await this.#options.checkpoints.writeCleaned();
     // Compacted logs are looked after here, too, and not only when all others are.
     const nowMs = environment.expiry.earliestMs();
-    await this.#slices.run(logs(), (log) =>
-      isCompacted(log.config) && log.isOpen && environment.disk.fault === null && log.retention.mayBeDue(nowMs) &&
-      this.#deleteExpired(log));
+    await this.#slices.run(logs(), (log) => {
+      if (!isCompacted(log.config) || !log.isOpen || environment.disk.fault !== null) return null;
+      if (log.retention.mayBeDue(nowMs)) return this.#deleteExpired(log);
+      return this.#needsNothing(log) && this.#options.dismiss(log);
+    });
+  }
+
+  #needsNothing(log: Log): boolean {
+    if (!log.isIdle || log.retention.mayBeDue(Number.MAX_SAFE_INTEGER as TimestampMs)) return false;
+    if (log.sealedSegments.length === 0) return true;
+    if (dependsOnTime(log.config) || this.#running.has(log)) return false;
+    return !isDirtyEnough(this.#rangeOf(log, log.expiryMs), log.config);
   }
 
   /** The dirtiest log that nobody is cleaning, as taken. */
   async #take(): Promise<TakenLog | null> {
+    const isRecent = this.#options.environment.clock.monotonicMs() - this.#lookedAtMs < this.#settings.backoffMs;
+    const found = isRecent ? this.#takeRanked() : null;
+    if (found !== null) return found;
+    await this.#look();
+    return this.#takeRanked();
+  }
+
+  async #look(): Promise<void> {
     const { environment, logs } = this.#options;
-    const nowMs = environment.expiry.earliestMs();
-    const candidates: TakenLog[] = [];
+    const candidates: DirtyLog[] = [];
     await this.#slices.run(logs(), (log) => {
-      if (!isCompacted(log.config) || !log.isOpen || log.sealedSegments.length === 0) return;
-      if (this.#uncleanable.has(log) || this.#postponed.has(log) || this.#left.has(log)) return;
-      if (log.front.missingBelow !== null) return; // its tombstones and markers are needed for what is restored
-      try {
-        const pace = this.#newPace(this.#settings.threads);
-        candidates.push({ log, config: log.config, range: this.#rangeOf(log, nowMs), pace });
-      } catch (error) {
-        this.#leaveAlone(log, error);
-      }
+      const candidate = this.#candidate(log);
+      if (candidate !== null) candidates.push(candidate);
     });
-    this.#backlogBytes = candidates.filter(({ config, range }) => isDirtyEnough(range, config))
-      .reduce((sum, { range }) => sum + range.dirtyBytes, 0);
-    if (this.#isStopped || environment.disk.fault !== null) return null;
-    const found = dirtiest(candidates.filter(({ log }) =>
-      log.isOpen && !this.#running.has(log) && !this.#left.has(log)));
-    if (found !== null) this.#running.set(found.log, found.pace);
-    return found;
+    this.#ranked = dirtiestFirst(candidates).reverse();
+    this.#lookedAtMs = environment.clock.monotonicMs();
+    this.#backlogBytes = this.#ranked.reduce((sum, { range }) => sum + range.dirtyBytes, 0);
+  }
+
+  #takeRanked(): TakenLog | null {
+    if (this.#isStopped || this.#options.environment.disk.fault !== null) return null;
+    for (let next = this.#ranked.pop(); next !== undefined; next = this.#ranked.pop()) {
+      const now = this.#running.has(next.log) ? null : this.#candidate(next.log);
+      if (now === null || !isDirtyEnough(now.range, now.config)) continue;
+      const pace = this.#newPace(this.#settings.threads);
+      this.#running.set(now.log, pace);
+      return { ...now, pace };
+    }
+    return null;
+  }
+
+  /** Null: it is not to be cleaned now, however dirty. */
+  #candidate(log: Log): DirtyLog | null {
+    if (!isCompacted(log.config) || !log.isOpen || log.sealedSegments.length === 0) return null;
+    if (this.#uncleanable.has(log) || this.#postponed.has(log) || this.#left.has(log)) return null;
+    if (log.front.missingBelow !== null) return null; // its tombstones and markers are needed for what is restored
+    try {
+      return { log, config: log.config, range: this.#rangeOf(log, log.expiryMs) };
+    } catch (error) {
+      this.#leaveAlone(log, error);
+      return null;
+    }
   }
 
   #rangeOf(log: Log, nowMs: TimestampMs): DirtyRange {
@@ -422,10 +457,13 @@ export class LogCleaner {
   }
 }
 
-interface TakenLog {
+interface DirtyLog {
   readonly log: Log;
   readonly config: LogConfig;
   readonly range: DirtyRange;
+}
+
+interface TakenLog extends DirtyLog {
   readonly pace: CleaningPace;
 }
 

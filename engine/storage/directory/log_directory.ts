@@ -209,6 +209,7 @@ export class LogDirectory {
       logger: this.#logger,
       checkpoints: this.#checkpoints,
       logs: () => this.#logs.maybeCompacted(),
+      dismiss: (log) => this.#logs.needsNoCleaning(log),
       highWatermarkOf: (log) => this.#source?.highWatermarkOf(log) ?? log.stableOffset,
     }, options.settings.cleaner);
     this.#scrubber = new Scrubber({

@@ -41,6 +41,10 @@ export class OpenLogs implements LogWatcher {
     if (log.producers.size + log.producers.verificationCount > 0) this.#idleWithProducers.add(log);
   }
 
+  needsNoCleaning(log: Log): void {
+    this.#idleCompacted.delete(log);
+  }
+
   active(): Log[] {
     return Array.from(this.#active.keys());
   }

@@ -5,7 +5,7 @@ import { groupSegments } from "../../../../engine/storage/cleaner/clean_groups.t
 import { MAP_SLOT_BYTES, OffsetMap } from "../../../../engine/storage/cleaner/clean_offset_map.ts";
 import { judgeBatch, keepsRecord } from "../../../../engine/storage/cleaner/clean_rules.ts";
 import type { JudgedBatch, LastOfProducer } from "../../../../engine/storage/cleaner/clean_rules.ts";
-import { dirtiest, dirtyRange, isDirtyEnough } from "../../../../engine/storage/cleaner/clean_selection.ts";
+import { dirtiestFirst, dirtyRange, isDirtyEnough } from "../../../../engine/storage/cleaner/clean_selection.ts";
 import type { SelectedLog } from "../../../../engine/storage/cleaner/clean_selection.ts";
 import { CleanedTransactions } from "../../../../engine/storage/cleaner/clean_transactions.ts";
 import type { AbortedTransaction } from "../../../../engine/storage/segment/txn_index.ts";
@@ -83,10 +83,9 @@ describe("the dirty part of a log", () => {
       range: { firstDirtyOffset: at(0), endOffset: at(9), dirtyBytes: 1, dirtyRatio, isOverdue, isCheckpointWrong: false },
     });
     const logs = [log(0.6), log(0.9), log(0.4), log(0.1, true)];
-    expect(dirtiest(logs)).toBe(logs[1]!);
-    expect(dirtiest([logs[2]!, logs[3]!])).toBe(logs[3]!);
-    expect(dirtiest([logs[2]!])).toBeNull();
-    expect(dirtiest([])).toBeNull();
+    expect(dirtiestFirst(logs)).toEqual([logs[1]!, logs[0]!, logs[3]!]);
+    expect(dirtiestFirst([logs[2]!])).toEqual([]);
+    expect(dirtiestFirst([])).toEqual([]);
   });
 });
 

@@ -114,6 +114,25 @@ describe("the cleaner", () => {
     await closed(again);
   });
 
+  test("does not look at all logs after each cleaning, nor ever again at those that are idle and clean", async () => {
+    const { clock, directory, log } = openDirectory({ disk: formattedDisk() });
+    const logs = Array.from({ length: 40 }, (_, partition) => log("c", partition, COMPACTED));
+    for (const each of logs) await fill(clock, each, 15);
+    let looks = 0;
+    directory.start({ describe: () => null, highWatermarkOf: (each) => (looks++, each.stableOffset) });
+    await directory.cleaner.cleanNow();
+    expect(directory.cleaner.cleanings).toBe(40);
+    expect(looks).toBeLessThan(5 * 40);
+    const endMs = clock.now + 180_000;
+    await until(clock, () => (clock.endTick(), clock.now >= endMs), 1_000);
+    looks = 0;
+    await directory.cleaner.cleanNow();
+    expect(looks).toBe(0);
+    await fill(clock, logs[0]!, 30);
+    await directory.cleaner.cleanNow();
+    expect(directory.cleaner.cleanings).toBe(41);
+  });
+
   test("compacts the dirtiest log first, and two at a time when told to", async () => {
     for (const threads of [1, 2]) {
       const opened = open(formattedDisk(), { threads, ioBytesPerSecond: 20_000 });
