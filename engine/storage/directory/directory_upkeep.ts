@@ -326,7 +326,7 @@ export class DirectoryUpkeep {
   /** The oldest segment of each log, then what is left of those that have more to delete. */
   #enforceRetention(): void {
     const { entries, environment } = this.#options;
-    this.#once("retention", async () => {
+    void this.#once("retention", async () => {
       this.#failures.delete("retention");
       const unfinished: Log[] = [];
       await this.#work.run(entries(), (entry) => {

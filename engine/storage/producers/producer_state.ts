@@ -459,7 +459,8 @@ export class ProducerState {
       if (entry.currentTxnFirstOffset !== NO_OFFSET) open.push(entry);
     }
     open.sort((one, other) => one.currentTxnFirstOffset - other.currentTxnFirstOffset);
-    this.#open = open.length === 0 ? NONE : new Map(open.map((entry) => [entry.currentTxnFirstOffset, entry.producerId]));
+    this.#open = NONE;
+    for (const entry of open) this.#open = own(this.#open).set(entry.currentTxnFirstOffset, entry.producerId);
   }
 }
 

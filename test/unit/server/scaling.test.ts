@@ -76,7 +76,7 @@ test("the producers that snapshots encode for each written byte are bounded", as
         null,
       );
     }
-    using snapshots = spyOn(log.producers, "snapshot").mockReturnValue([]);
+    using snapshots = spyOn(log.producers, "freeze").mockReturnValue([]);
     for (let count = 0; count < 100; count++) {
       append(log, makeBatch(["v"]));
       await log.flush();
