@@ -1,6 +1,5 @@
 import { assert } from "../../core/base/assert.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
-import { Semaphore } from "../../io/async/semaphore.ts";
 import { Turn } from "../../io/async/turn.ts";
 import { ignore } from "../../io/async/wait.ts";
 import type { Disk, DiskLock } from "../../io/disk.ts";
@@ -25,6 +24,7 @@ import { OpenLogs } from "./open_logs.ts";
 import { PartitionEntries } from "./partition_entries.ts";
 import type { PartitionEntry } from "./partition_entries.ts";
 import { DeletedFolders } from "./deleted_folders.ts";
+import { ClosingPace } from "../log/closing_pace.ts";
 import { DirectoryCheckpoints } from "../log/directory_checkpoints.ts";
 import { LOCK_FILE, partitionDirectoryName } from "../log/directory_names.ts";
 import { inspectDirectory } from "./directory_state.ts";
@@ -625,14 +625,12 @@ export class LogDirectory {
   async #closeLogs(): Promise<void> {
     const waiting = [...this.logs()].filter((log) => log.isOpen);
     let fault: unknown = null;
-    // One at a time asks, or each that waited would begin a turn of its own in the same tick.
-    const [turn, asking] = [new Turn(this.#environment.clock), new Semaphore(1)];
-    const inTurn = (): Promise<void> => asking.run(async () => turn.isOver ? turn.next() : undefined);
+    const pace = new ClosingPace(this.#environment.clock);
     const closeNext = async () => {
       for (let log = waiting.pop(); log !== undefined; log = waiting.pop()) {
         try {
-          await inTurn();
-          if (log.isOpen) await log.close(inTurn);
+          await pace.inTurn();
+          if (log.isOpen) await log.close(pace);
         } catch (error) {
           fault ??= error;
         }

@@ -1,4 +1,5 @@
-import { DiskFault } from "../../core/model/errors.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { DiskFault, KafkaError } from "../../core/model/errors.ts";
 import type { DirectoryCheckpoints } from "../log/directory_checkpoints.ts";
 import { partitionDirectoryName } from "../log/directory_names.ts";
 import type { DeletedFolders } from "./deleted_folders.ts";
@@ -27,9 +28,10 @@ export class LogRemoval {
    */
   deleteLogs(topic: string, partitions: Iterable<number>): void {
     if (!this.#parts.environment.disk.hasThreads) return this.deleteNow(topic, partitions);
+    const reason = new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `the partition of ${topic} was deleted`);
     const folders = Array.from(partitions, (partition) => {
       const log = this.#entries.findLog(topic, partition);
-      log?.withdraw();
+      log?.withdraw(reason);
       this.#drop(topic, partition);
       return { partition, log };
     });

@@ -9,6 +9,7 @@ import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import { ignore } from "../../io/async/wait.ts";
 import type { Soon } from "../../io/disk.ts";
 import { andThen, attempt } from "../../io/file_steps.ts";
+import type { ClosingPace } from "./closing_pace.ts";
 import type { EpochHistory } from "./epoch_history.ts";
 import { finishRecovery } from "./finish_recovery.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
@@ -516,10 +517,9 @@ export class Log {
 
   /**
    * Sync, trim, snapshot: after this the directory needs no scan. Appends are refused from the call on.
-   * Rejects with the DiskFault that prevented it; the log is closed all the same. `inTurn` is awaited before each
-   * part of the work, for a caller that closes many logs at once.
+   * Rejects with the DiskFault that prevented it; the log is closed all the same.
    */
-  async close(inTurn?: () => Promise<void>): Promise<void> {
+  async close(pace?: ClosingPace): Promise<void> {
     assert(this.isOpen, "closing a log that is closed", this.dir);
     const core = this.#core;
     if (core.pathInUse === null && core.isQuiet && this.upkeep.isTidy && !core.epochFileLags) {
@@ -531,22 +531,24 @@ export class Log {
     this.#state = "closing";
     try {
       await this.#quiet();
-      if (inTurn !== undefined) await inTurn();
+      if (pace !== undefined) await pace.inTurn();
       await writer.run(() => epochFile.storeIfLagging());
       const hasFiles = !this.upkeep.isTidy && this.#segments.active !== null;
       if (hasFiles) {
-        if (inTurn !== undefined) await inTurn();
+        if (pace !== undefined) await pace.inTurn();
         await writer.run(() => aids.trim());
         this.#segments.hurryDeletions();
       }
       await this.#segments.ended();
+      if (pace !== undefined) await pace.together();
       await commit.flush();
       if (hasFiles) {
-        if (inTurn !== undefined) await inTurn();
+        if (pace !== undefined) await pace.inTurn();
         await writer.run(() => aids.keepProducers(this.logStartOffset, true));
+        if (pace !== undefined) await pace.together();
         await commit.flush();
       }
-      if (inTurn !== undefined) await inTurn();
+      if (pace !== undefined) await pace.inTurn();
     } catch (error) {
       // A full disk can still sync. Else a journal would keep this log's bytes, and never be retired.
       commit.touchDirectory(this.dir);
@@ -579,12 +581,13 @@ export class Log {
 
   /**
    * Like `discard`, for a log that is deleted: ranges handed out stay readable until `closeFiles`, which is
-   * due when the files go. The caller tells by `movedTo` where they are meanwhile.
+   * due when the files go. The caller tells by `movedTo` where they are meanwhile. Many logs may share
+   * one `reason`, which takes longer to make than all the rest.
    */
-  withdraw(): void {
+  withdraw(reason?: KafkaError): void {
     if (this.#state === "closed") return;
     this.#core.pathInUse?.commit.forgetAll();
-    this.#release(() => new KafkaError(
+    this.#release(() => reason ?? new KafkaError(
       ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
       `${this.topic}-${this.partition} was deleted`,
     ));

@@ -12,9 +12,9 @@ import { NOW, appended, makeBatch, microtasks, readValues } from "../../../suppo
 import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { SlowClock } from "../../../support/slow_clock.ts";
 
-test("a clean stop closes its logs in slices", async () => {
+test("a clean stop closes its logs in slices, and they share their fsyncs", async () => {
   const [disk, clock] = [formattedDisk(), new SlowClock(NOW)];
-  const opened = openDirectory({ disk, clock });
+  const opened = openDirectory({ disk, clock, sharesSyncs: true });
   const logs = Array.from({ length: 100 }, (_, partition) => opened.log("a", partition));
   await clock.finish(Promise.all(logs.map((log) => appended(log, makeBatch(["x"], { producerId: 7 })).settled)));
   clock.stepMs = SLICE_MS / 10;
@@ -23,11 +23,14 @@ test("a clean stop closes its logs in slices", async () => {
     if (kind === "write") touched.add(path.split("/")[2]!);
     return "go";
   };
+  using shared = spyOn(disk, "syncFileSystem");
+  using own = spyOn(disk, "syncDirectoryLater");
   const isClean = await clock.finish(opened.directory.close(), () => {
     touchedMax = Math.max(touchedMax, touched.size);
     touched = new Set();
   });
   expect(isClean).toBe(true);
+  expect([shared.mock.calls.length, own.mock.calls.length]).toEqual([2, 0]);
   expect(touchedMax).toBeWithin(1, 15);
 });
 
