@@ -455,6 +455,7 @@ export class NodeDiskFile implements DiskFile {
 
   closeIdle(): void {
     this.#context.descriptors.closeIfIdle(this.#slot);
+    this.#pace = NO_PACE;
   }
 
   close(): void {

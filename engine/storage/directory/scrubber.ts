@@ -244,6 +244,7 @@ export class Scrubber {
         if (clock.monotonicMs() - this.#notedAtMs >= NOTE_INTERVAL_MS) this.#saveNote();
         offset = await this.#scrubSegment(entry, offset, () => this.#passRate);
       }
+      entry.log?.closeIdleFiles();
       if (this.#isPaused) break;
     }
     if (!this.#isPaused) {

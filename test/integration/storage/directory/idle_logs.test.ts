@@ -169,7 +169,7 @@ test("an idle log that is deleted refuses appends and waits", async () => {
   await expect(log.flush()).rejects.toThrow("a-0 was deleted");
 });
 
-test("an idle log holds no descriptor", async () => {
+test("an idle log holds no descriptor, also after the scrub has read it", async () => {
   const dir = mkdtempSync(join(tmpdir(), "millrace-idle-"));
   using _ = { [Symbol.dispose]: () => rmSync(dir, { recursive: true }) };
   writeFileSync(join(dir, "meta.properties"), "version=1\ncluster.id=c\nnode.id=1\n");
@@ -179,6 +179,11 @@ test("an idle log holds no descriptor", async () => {
   await node.write(log, makeBatch(["one"], { producerId: 7 }));
   expect(descriptors.count).toBeGreaterThan(0);
   for (let pass = 0; pass < 2; pass++) await node.directory.checkpointRecoveryPoints();
+  expect(descriptors.count).toBe(0);
+  while (node.directory.figures()[0]!.scrub.completedMs === 0) {
+    await node.wait(1_000);
+    await Bun.sleep(1);
+  }
   expect(descriptors.count).toBe(0);
   expect(readValues(log)).toEqual(["one"]);
   await node.directory.close();
