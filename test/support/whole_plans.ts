@@ -20,7 +20,7 @@ function whole<Args extends unknown[], Result>(plan: (...args: Args) => Steps<Re
   return (...args: Args) => wholePlan(plan(...args));
 }
 
-function recordsOf<Args extends unknown[]>(plan: (...args: Args) => Steps) {
+function recordsOf<Args extends unknown[]>(plan: (...args: Args) => Steps<unknown>) {
   return (...args: Args) => wholePlan(plan(...args)).records;
 }
 

@@ -1,4 +1,5 @@
 import { assert } from "../../core/base/assert.ts";
+import { Lifetime } from "../../io/async/lifetime.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { ClusterTime } from "../../io/expiry_clock.ts";
 import type { Logger } from "../../io/logger.ts";
@@ -31,14 +32,7 @@ import type { Heartbeat } from "./broker_sessions.ts";
 import { ClusterView } from "./cluster_view.ts";
 import { ImpairedReplicas, planHandOvers, planSickHandOvers } from "./hand_over.ts";
 import type { ReplicaHealth } from "./hand_over.ts";
-import {
-  beginShutdown,
-  fenceBrokers,
-  isLastInSync,
-  relieveBroker,
-  resumeWaiting,
-  unfenceBrokers,
-} from "./membership.ts";
+import { fenceBrokers, isLastInSync, relieveBroker, resumeWaiting, unfenceBrokers } from "./membership.ts";
 import { registerController } from "./plan_controllers.ts";
 import { cordonDirectories, loseDirectories, planDirectories } from "./plan_directories.ts";
 import type { PlacedReplica } from "./plan_directories.ts";
@@ -47,6 +41,7 @@ import { checkRegistration, registerBroker } from "./registration.ts";
 import type { BrokerRegistration, RegistrationContext } from "./registration.ts";
 import { ClockReports } from "./clock_reports.ts";
 import { LogReports } from "./log_reports.ts";
+import { Shutdowns } from "./shutdowns.ts";
 import { SickBrokers } from "./sick_brokers.ts";
 
 export interface ControllerSettings {
@@ -127,6 +122,8 @@ export class Controller {
   /** D3: by broker ID, the epoch whose session has changed. */
   readonly #toFence = new Map<number, number>();
   readonly #toUnfence = new Map<number, number>();
+  readonly #shutdowns: Shutdowns;
+  readonly #lifetime: Lifetime;
   #hasResumed = false;
   readonly #sessions: BrokerSessions;
   readonly #impaired = new ImpairedReplicas();
@@ -144,7 +141,20 @@ export class Controller {
 
   constructor(options: ControllerOptions) {
     this.#options = options;
-    this.#writer = new MetadataWriter(options.metadata, options.clock, options.slices ?? METADATA_SLICES);
+    const { clock, metadata, slices = METADATA_SLICES } = options;
+    this.#lifetime = new Lifetime(clock);
+    this.#writer = new MetadataWriter(metadata, clock, slices);
+    this.#shutdowns = new Shutdowns({
+      writer: this.#writer,
+      lifetime: this.#lifetime,
+      batchRecords: slices.batchRecords,
+      viewFor: (brokerId, epoch) => {
+        this.#requireBroker(brokerId, epoch);
+        return this.#view();
+      },
+      handedOver: (brokerId, offset) => this.#sessions.handedOver(brokerId, offset),
+      logFailure: (done) => this.#logFailure(done),
+    });
     this.#sessions = new BrokerSessions(options.settings.sessionMs);
     this.#sick = new SickBrokers((brokerId) => this.#isCutFrom(brokerId));
     this.#inheritedOffset = options.metadata.latest.position.offset;
@@ -200,6 +210,7 @@ export class Controller {
   }
 
   stop(): void {
+    this.#lifetime.stop();
     for (const cancel of this.#timers.splice(0)) cancel();
   }
 
@@ -279,7 +290,7 @@ export class Controller {
     const step = this.#sessions.hear(heartbeat, {
       nowMs: clock.monotonicMs(),
       registeredAt: registeredAt as Offset,
-      isLeading: metadata.latest.tally.ledBy(brokerId) > 0,
+      isLeading: metadata.latest.tally.ledBy(brokerId) > 0 || this.#shutdowns.isUnderWay(brokerId),
       nextOffset: metadata.nextOffset,
     });
     this.#impaired.report(brokerId, heartbeat.impairedReplicas ?? [], heartbeat.impairedPages);
@@ -309,11 +320,9 @@ export class Controller {
       case "unfence":
         await this.#unfence(broker());
         break;
-      case "begin shutdown": {
-        const { offset } = await this.#writer.write(() => beginShutdown(this.#view(), broker().id));
-        this.#sessions.handedOver(brokerId, offset);
+      case "begin shutdown":
+        await this.#shutdowns.begin(brokerId, registeredAt);
         break;
-      }
       case "fence":
       case "go":
         if (!broker().fenced) await this.#fence([broker()]);

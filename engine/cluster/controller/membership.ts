@@ -1,3 +1,4 @@
+import type { Uuid } from "../../core/base/uuid.ts";
 import { CORDON_CONFIG } from "../../core/config/rebalance_config.ts";
 import { configRecord } from "../metadata/configs/topic_configs.ts";
 import { ConfigResourceType } from "../metadata/image.ts";
@@ -5,11 +6,11 @@ import { hasCordonConfig } from "../metadata/plans/placement.ts";
 import type { PartitionImage, TopicImage } from "../metadata/image.ts";
 import { brokerChangeRecord } from "../metadata/image_records.ts";
 import { isReassigning } from "../metadata/plans/placement.ts";
-import { stepOf } from "../metadata/plans/plan.ts";
+import { EMPTY_STEP, stepOf } from "../metadata/plans/plan.ts";
 import type { Steps } from "../metadata/plans/plan.ts";
 import type { ClusterView } from "./cluster_view.ts";
 import { NO_LEADER } from "./election.ts";
-import { changes, somePartition } from "./partition_search.ts";
+import { changeOf, changes, eachPartition, somePartition } from "./partition_search.ts";
 import type { Search } from "./partition_search.ts";
 
 /**
@@ -77,12 +78,39 @@ export function resumeWaiting(view: ClusterView): Steps {
   return changes(view, isWaiting, () => ({}), "online");
 }
 
-/** Starts a controlled shutdown: leaderships move while the broker still serves. Safe to repeat. */
-export function* beginShutdown(view: ClusterView, brokerId: number): Steps {
+/** A partition that a broker in controlled shutdown has yet to leave. */
+export interface HeldPartition {
+  readonly topicId: Uuid;
+  readonly index: number;
+}
+
+/**
+ * Starts a controlled shutdown: leaderships move while the broker still serves. Safe to repeat. The results are the
+ * partitions after the first `countMax`, for `continueShutdown`.
+ */
+export function* beginShutdown(view: ClusterView, brokerId: number, countMax = Infinity): Steps<HeldPartition> {
   const broker = view.broker(brokerId)!;
   const change = { fenced: 0, inControlledShutdown: 1 } as const;
   if (!broker.inControlledShutdown) yield stepOf(brokerChangeRecord(broker, change, view.image.metadataVersion));
-  yield* leaveSets(view.with({ ...broker, inControlledShutdown: true }), [brokerId]);
+  const held: HeldPartition[] = [];
+  yield* eachPartition(view, ({ isr }, { id: topicId }, index) => {
+    if (isr.includes(brokerId)) held.push({ topicId, index });
+    return null;
+  });
+  yield* continueShutdown(view.with({ ...broker, inControlledShutdown: true }), brokerId, held.slice(0, countMax));
+  yield { records: [], results: held.slice(countMax) };
+}
+
+/** Does nothing once another process has registered. */
+export function* continueShutdown(view: ClusterView, brokerId: number, held: readonly HeldPartition[]): Steps {
+  if (view.broker(brokerId)?.inControlledShutdown !== true) return;
+  for (const { index, topicId } of held) {
+    const topic = view.image.topicById(topicId);
+    const isr = topic?.partitions[index]!.isr ?? [];
+    if (!isr.includes(brokerId)) continue;
+    const record = changeOf(view, topic!, index, { isr: isr.filter((id) => id !== brokerId) }, null);
+    yield record === null ? EMPTY_STEP : stepOf(record);
+  }
 }
 
 /**

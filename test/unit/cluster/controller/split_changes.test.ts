@@ -149,9 +149,15 @@ test("a broker that returns during its fencing ends in service", async () => {
   expect(leaders()).toEqual([2, 2, 3, 1, 1]);
 });
 
-test("a broker may stop only when the others have seen its last partition move", async () => {
-  const { beat, metadata, turns } = active(START);
+test("a stopping broker's partitions move with pauses, and it may stop when the others have seen the last", async () => {
+  const { beat, clock, leaders, metadata, turns } = active(START);
   await Promise.all([beat(1, { wantsShutdown: true }), turns()]);
+  expect(leaders()).toEqual([2, 1, 1, 1, 1]);
+  for (let pauses = 0; pauses < 4; pauses++) {
+    clock.advance(1);
+    await turns();
+  }
+  expect(leaders()).toEqual([2, 2, 3, -1, -1]);
   const mayStop = async (metadataOffset: number) => {
     await Promise.all([2, 3].map((id) => beat(id, { metadataOffset })));
     return (await Promise.all([beat(1, { wantsShutdown: true }), turns()]))[0]!.shouldShutDown;
