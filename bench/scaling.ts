@@ -26,6 +26,7 @@ import { millraceKind } from "./nodes/kinds.ts";
 import { Trio } from "./nodes/trio.ts";
 import { idlePartitions } from "./scaling/idle_partitions.ts";
 import { range } from "./scaling/large_run.ts";
+import type { LargeRun } from "./scaling/large_run.ts";
 import { lostBrokers } from "./scaling/lost_brokers.ts";
 import { rollingRestart } from "./scaling/rolling_restart.ts";
 
@@ -279,7 +280,8 @@ const SCENARIOS = [
 ];
 
 const LARGE = [
-  { name: "lost-brokers", size: 1_000_000, measure: lostBrokers },
+  { name: "lost-brokers", size: 1_000_000, measure: (run: LargeRun) => lostBrokers(run, 1) },
+  { name: "lost-brokers-of-quorum", size: 1_000_000, measure: (run: LargeRun) => lostBrokers(run, 3) },
   { name: "idle", size: 100_000, measure: idlePartitions },
   { name: "rolling-restart", size: 30_000, measure: rollingRestart },
 ];

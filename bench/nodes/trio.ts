@@ -21,6 +21,8 @@ export interface Kind {
   readonly name: "millrace" | "kafka";
   /** Millrace only: each node stands for a machine, and is started with this as --brokers. */
   readonly brokersPerMachine?: number;
+  /** Only the first nodes are voters, and the others must not be started. Absent: all. */
+  readonly voters?: number;
   readonly environment?: Readonly<Record<string, string>>;
   readonly properties: Readonly<Record<string, string>>;
   untilReady(program: Program, port: number): Promise<unknown>;
@@ -112,7 +114,9 @@ export class Trio extends BenchCluster {
             Object.entries({
               "process.roles": "broker,controller",
               "node.id": String(id),
-              "controller.quorum.voters": IDS.map((voter, at) => `${voter}@127.0.0.1:${controllerPorts[at]}`).join(),
+              "controller.quorum.voters": IDS.slice(0, kind.voters)
+                .map((voter, at) => `${voter}@127.0.0.1:${controllerPorts[at]}`)
+                .join(),
               "controller.listener.names": "CONTROLLER",
               listeners: `PLAINTEXT://127.0.0.1:${port},CONTROLLER://127.0.0.1:${controllerPorts[index]}${tls}`,
               "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL",
@@ -128,7 +132,7 @@ export class Trio extends BenchCluster {
             }),
           ),
         );
-        await mustRun(kind.format(file));
+        if (id <= (kind.voters ?? id)) await mustRun(kind.format(file));
         return new TrioNode(kind, id, port, controllerPorts[index]!, file);
       }),
     );

@@ -1,4 +1,4 @@
-/** Three controllers, 200 simulated brokers. A third of the brokers die at once, and return. */
+/** One or three controllers, and 200 simulated brokers. A third of the brokers die at once, and return. */
 import { metadataRequest, metadataResponse } from "../../engine/core/wire/api/03_metadata.ts";
 import { createTopicsRequest, createTopicsResponse } from "../../engine/core/wire/api/19_create_topics.ts";
 import { ask, eventually } from "../../test/support/node/nodes.ts";
@@ -14,6 +14,8 @@ const FIRST_ID = 100;
 const TOPIC_PARTITIONS = 10;
 const TOPICS_PER_REQUEST = 500;
 const SESSION_S = 9;
+/** A sole voter would otherwise begin as a single node, and restart when a broker registers. */
+const AS_MEMBER = { "controller.listener.enable": "true" };
 
 /** Each broker is in one of three racks, by its ID, and each partition has a replica in each. */
 function replicasOf(number: number): number[] {
@@ -43,11 +45,12 @@ async function createTopics(port: number, count: number): Promise<void> {
   }
 }
 
-export async function lostBrokers(run: LargeRun): Promise<Figures> {
-  const trio = await Trio.format(await kindOf(run));
+export async function lostBrokers(run: LargeRun, voters: number): Promise<Figures> {
+  const trio = await Trio.format({ ...(await kindOf(run)), voters, properties: AS_MEMBER });
+  const nodes = trio.nodes.slice(0, voters);
   const brokers = range(BROKERS).map((at) => new SimulatedBroker(FIRST_ID + at));
   try {
-    await trio.makeWhole();
+    await Promise.all(nodes.map((node) => node.start()));
     const active = await trio.activeController();
     const epoch = await quorumEpoch(active.port);
     await Promise.all(brokers.map((broker) => broker.start(active.controllerPort)));
@@ -55,16 +58,16 @@ export async function lostBrokers(run: LargeRun): Promise<Figures> {
     // A broker's own record follows the changes of its partitions.
     const untilListed = (count: number) =>
       Promise.all(
-        trio.nodes.map(({ port }) =>
+        nodes.map(({ port }) =>
           eventually(
             () => Bun.sleep(100).then(() => ask(port, metadataRequest, metadataResponse, { topics: [] })),
-            (response) => response.brokers.length === count + trio.nodes.length,
+            (response) => response.brokers.length === count + nodes.length,
           ),
         ),
       );
     await untilListed(BROKERS);
-    const endProbes = await probeStalls(trio.nodes);
-    const marks = trio.nodes.map(({ log }) => log.length);
+    const endProbes = await probeStalls(nodes);
+    const marks = nodes.map(({ log }) => log.length);
     const dead = brokers.filter((_, at) => at % 3 === 2);
     const [diedMs, usedS] = [performance.now(), loopCpuSeconds(active.pid)];
     for (const broker of dead) broker.die();
@@ -82,11 +85,14 @@ export async function lostBrokers(run: LargeRun): Promise<Figures> {
       returnS: secondsSince(returnedMs),
       elections: (await quorumEpoch(active.port)) - epoch,
       ...(await endProbes()),
-      collectionMs: longestCollectionMs(trio.nodes.map(({ log }, at) => log.slice(marks[at])).join()),
+      collectionMs: longestCollectionMs(nodes.map(({ log }, at) => log.slice(marks[at])).join()),
       residentMib: Math.round(processMemory(active.pid).residentMib),
     };
+  } catch (error) {
+    for (const { id, log } of nodes) tell(`node ${id}: ${log.replaceAll(/^\[GC.*\n/gm, "").slice(-2_000)}`);
+    throw error;
   } finally {
     for (const broker of brokers) broker.die();
-    await Promise.all(trio.nodes.map((node) => node.kill()));
+    await Promise.all(nodes.map((node) => node.kill()));
   }
 }

@@ -75,6 +75,7 @@ export class ClusterView {
   #isOnline(id: number, partition: PartitionImage): boolean {
     const directory: Uuid | undefined = partition.directories[partition.replicas.indexOf(id)];
     const online = this.#brokers.get(id)!.logDirs;
+    if (directory === online[0]) return true;
     if (directory === LOST_DIRECTORY) return false;
     return (
       directory === undefined || online.length === 0 || isUnsettledDirectory(directory) || online.includes(directory)

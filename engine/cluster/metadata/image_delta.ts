@@ -362,7 +362,8 @@ export function changedPartition(
 }
 
 function listAfter(before: readonly number[], changed: readonly number[] | null): readonly number[] {
-  return changed === null ? before : sharedBrokers(changed);
+  // Most changed lists are short-lived, and finding an equal one costs two cache misses.
+  return changed?.length === 0 ? sharedBrokers(null) : changed ?? before;
 }
 
 function finishTopic({ id, name, partitions }: TopicEdit): TopicImage {

@@ -26,6 +26,8 @@ export interface Change {
   readonly delta: ImageDelta;
   /** The size of the operation's batch. */
   readonly bytes: number;
+  /** A replay of the batch would give the same image. Other kinds of records may lose fields when they are encoded. */
+  readonly isExact: boolean;
 }
 
 interface Operation {
@@ -73,7 +75,7 @@ export class LedMetadata {
       throw new KafkaError(ErrorCode.POLICY_VIOLATION, `${text}; ${METADATA_BATCH_BYTES_MAX} is the limit`);
     }
     const image = delta.apply({ offset: write(batch), epoch, timestamp: nowMs });
-    const change = { image, delta, bytes: batch.length };
+    const change = { image, delta, bytes: batch.length, isExact: records.every(isPartitionChange) };
     return new Promise((resolve, reject) => this.#pending.push({ image, change, resolve, reject }));
   }
 
@@ -82,6 +84,11 @@ export class LedMetadata {
     const image = this.latest;
     if (this.#pending.length === 0) return image;
     return new Promise((resolve, reject) => this.#pending.push({ image, change: null, resolve, reject }));
+  }
+
+  /** The uncommitted change whose batch ends at this offset. */
+  changeAt(lastOffset: Offset): Change | undefined {
+    return this.#pending.find(({ change }) => change?.image.position.offset === lastOffset)?.change ?? undefined;
   }
 
   /** Everything up to `lastOffset` is committed. `apply` brings a change into `log.image`, if that lacks it. */
@@ -110,6 +117,10 @@ export class LedMetadata {
     this.#isEnded = true;
     for (const { reject } of this.#pending.splice(0)) reject(deposed());
   }
+}
+
+function isPartitionChange({ kind }: MetadataRecord): boolean {
+  return kind === "partitionChange";
 }
 
 function deposed(): KafkaError {

@@ -1,5 +1,6 @@
 import { ZERO_UUID } from "../../core/base/uuid.ts";
 import type { LeaderEpoch } from "../../core/model/offsets.ts";
+import { lastOffsetOf } from "../../core/model/record_batch.ts";
 import { scans } from "../../io/scans.ts";
 import { epochCorrections } from "../metadata/epoch_lag.ts";
 import type { EpochLag } from "../metadata/epoch_lag.ts";
@@ -7,6 +8,7 @@ import { EMPTY_IMAGE } from "../metadata/image.ts";
 import type { ControllerImage, MetadataImage } from "../metadata/image.ts";
 import type { ImageDelta } from "../metadata/image_delta.ts";
 import { imageDifference } from "../metadata/image_difference.ts";
+import type { LedMetadata } from "../metadata/led_metadata.ts";
 import { readRaftBatches } from "../metadata/log/metadata_batch.ts";
 import { hasChangeableVoters } from "../metadata/log/metadata_log.ts";
 import { MetadataReplay } from "../metadata/log/metadata_replay.ts";
@@ -34,6 +36,11 @@ export class FollowedLog extends RaftLog {
   /** The committed metadata. */
   get image(): MetadataImage {
     return this.#state.image;
+  }
+
+  /** Null when this node no longer leads. */
+  setLeader(leader: LedMetadata | null): void {
+    this.#state.leader = leader;
   }
 
   /** Whether the committed log ends inside a metadata transaction. */
@@ -83,6 +90,8 @@ class MetadataState implements ReplicatedState {
   readonly rescueCommand = "millrace quorum rescue";
   image = EMPTY_IMAGE;
   replay = new MetadataReplay({ image: EMPTY_IMAGE, controls: [] });
+  /** Null unless this node leads. */
+  leader: LedMetadata | null = null;
   readonly #listener: ImageListener;
 
   constructor(listener: ImageListener) {
@@ -98,10 +107,22 @@ class MetadataState implements ReplicatedState {
   }
 
   apply(batches: readonly Uint8Array[]): void {
-    for (const batch of batches) {
+    const replayFrom = batches.findIndex((batch) => !this.#adopt(batch));
+    if (replayFrom < 0) return;
+    for (const batch of batches.slice(replayFrom)) {
       for (const read of readRaftBatches(batch, scans().crc32c)) this.replay.take(read);
     }
     this.publish();
+  }
+
+  /** The leader has built the image already, and a replay would be a sixth of a failover's work. */
+  #adopt(batch: Uint8Array): boolean {
+    const change = this.leader?.changeAt(lastOffsetOf(batch, 0));
+    if (change?.isExact !== true || change.delta.base !== this.image || this.replay.isInTransaction) return false;
+    this.image = change.image;
+    this.replay = new MetadataReplay(this);
+    this.#listener(change.image, change.delta);
+    return true;
   }
 
   publish(): void {

@@ -61,6 +61,7 @@ export class QuorumVoter extends RaftVoter<FollowedLog> implements MetadataQuoru
     const { log } = this;
     const { clock } = this.#options;
     const metadata = new LedMetadata({ clock, crc32c: scans().crc32c, log, epoch, write });
+    log.setLeader(metadata);
     let isActive = false;
     return {
       begin: () => {
@@ -71,6 +72,7 @@ export class QuorumVoter extends RaftVoter<FollowedLog> implements MetadataQuoru
       },
       committed: () => metadata.committed(log.image.position.offset),
       end: () => {
+        log.setLeader(null);
         metadata.end();
         if (isActive) for (const listener of this.#leadershipListeners) listener.end();
       },

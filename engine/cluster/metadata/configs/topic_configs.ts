@@ -108,10 +108,19 @@ function topicIdIn(name: string): Uuid | null {
 function unknownToKafka(image: MetadataImage, topicId: Uuid): [name: string, value: string][] {
   const recorded = image.configs(ConfigResourceType.BROKER, ALL_BROKERS);
   const found: [string, string][] = [];
-  if (recorded.size === 0) return found;
+  if (!hasConfigsOfTopics(recorded)) return found;
   for (const name of UNKNOWN_TO_KAFKA) {
     const value = recorded.get(recordedName(name, topicId));
     if (value !== undefined) found.push([name, value]);
   }
   return found;
+}
+
+const HAS_CONFIGS_OF_TOPICS = new WeakMap<ReadonlyMap<string, string>, boolean>();
+
+/** Mostly there are none, and building each name for each topic would be a tenth of an election. */
+function hasConfigsOfTopics(recorded: ReadonlyMap<string, string>): boolean {
+  let hasSome = HAS_CONFIGS_OF_TOPICS.get(recorded);
+  if (hasSome === undefined) HAS_CONFIGS_OF_TOPICS.set(recorded, hasSome = recorded.keys().some(isOfOneTopic));
+  return hasSome;
 }
