@@ -282,7 +282,8 @@ const SCENARIOS = [
 const LARGE = [
   { name: "lost-brokers", size: 1_000_000, measure: (run: LargeRun) => lostBrokers(run, 1) },
   { name: "lost-brokers-of-quorum", size: 1_000_000, measure: (run: LargeRun) => lostBrokers(run, 3) },
-  { name: "idle", size: 100_000, measure: idlePartitions },
+  { name: "idle", size: 100_000, measure: (run: LargeRun) => idlePartitions(run, true) },
+  { name: "start", size: 10_000, measure: (run: LargeRun) => idlePartitions(run, false) },
   { name: "rolling-restart", size: 30_000, measure: rollingRestart },
 ];
 

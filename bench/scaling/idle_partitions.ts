@@ -11,7 +11,15 @@ import type { Figures, LargeRun } from "./large_run.ts";
 const SETTLE_MS = 130_000;
 const IDLE_MS = 60_000;
 
-export async function idlePartitions({ partitions, side }: LargeRun): Promise<Figures> {
+async function idleCosts(pid: number): Promise<Figures> {
+  await Bun.sleep(SETTLE_MS);
+  const usedS = processCpuSeconds(pid);
+  await Bun.sleep(IDLE_MS);
+  const idleCpuPercent = ((processCpuSeconds(pid) - usedS) * 100_000) / IDLE_MS;
+  return { residentMib: Math.round(processMemory(pid).residentMib), idleCpuPercent };
+}
+
+export async function idlePartitions({ partitions, side }: LargeRun, waitsForIdle: boolean): Promise<Figures> {
   const many = new ManyPartitions(partitions);
   const flush = side === "kafka" ? "os" : "commit";
   const options = { flush, dirRoot: null, properties: {}, environment: {}, bunArguments: [] } as const;
@@ -31,18 +39,14 @@ export async function idlePartitions({ partitions, side }: LargeRun): Promise<Fi
     await many.create(client);
     await many.fill(client);
     tell("every partition has a record");
-    await Bun.sleep(SETTLE_MS);
-    const usedS = processCpuSeconds(node.pid);
-    await Bun.sleep(IDLE_MS);
-    const idleCpuPercent = ((processCpuSeconds(node.pid) - usedS) * 100_000) / IDLE_MS;
-    const residentMib = Math.round(processMemory(node.pid).residentMib);
+    const idle = waitsForIdle ? await idleCosts(node.pid) : {};
     const stoppedMs = performance.now();
     await node.stop();
     const stopS = secondsSince(stoppedMs);
     tell("stopped");
     const cleanStartS = await restart();
     await node.kill();
-    return { residentMib, idleCpuPercent, stopS, cleanStartS, killedStartS: await restart() };
+    return { ...idle, stopS, cleanStartS, killedStartS: await restart() };
   } finally {
     await node.kill();
   }
