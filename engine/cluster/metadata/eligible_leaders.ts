@@ -31,6 +31,7 @@ export function clearElrRecords(
   minIsr: number,
 ): MetadataRecord[] {
   const records: MetadataRecord[] = [{ kind: "clearElr", version: 0, value: { topicName: topicName ?? "" } }];
+  if (image.tally.withElr === 0) return records;
   const version = partitionVersion(image.features.get(METADATA_VERSION_FEATURE)!);
   for (const topic of topicName === null ? image.topics() : [image.topic(topicName)]) {
     topic?.partitions.forEach((partition, partitionId) => {

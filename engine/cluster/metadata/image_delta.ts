@@ -170,7 +170,7 @@ export class ImageDelta {
 
   /** "" stands for every topic. */
   #clearElr(topicName: string): void {
-    const names = topicName === "" ? this.#topicNames() : [topicName];
+    const names = topicName === "" ? this.#namesWithElr() : [topicName];
     for (const name of names) {
       const id = this.topicId(name);
       if (id === undefined) throw contradiction(`topic ${name} has no ELR: it is not there`);
@@ -273,8 +273,13 @@ export class ImageDelta {
     return values;
   }
 
-  #topicNames(): string[] {
-    const names = [...this.base.topics()].map((topic) => topic.name);
+  /** And perhaps others. */
+  #namesWithElr(): string[] {
+    const names: string[] = [];
+    for (const { name, partitions } of this.base.tally.withElr === 0 ? [] : this.base.topics()) {
+      const hasElr = partitions.some((each) => each.eligibleLeaderReplicas.length + each.lastKnownElr.length > 0);
+      if (hasElr) names.push(name);
+    }
     const added = [...this.#topics.values()].map((topic) => topic.name);
     return [...new Set([...names, ...added])].filter((name) => this.topicId(name) !== undefined);
   }

@@ -4,6 +4,8 @@ interface Counted {
   readonly replicas: readonly number[];
   readonly addingReplicas: readonly number[];
   readonly removingReplicas: readonly number[];
+  readonly eligibleLeaderReplicas: readonly number[];
+  readonly lastKnownElr: readonly number[];
 }
 
 /** The leader of a partition that has none. */
@@ -18,12 +20,14 @@ export class PartitionTally {
   readonly #leaders: Map<number, number>;
   #reassigning: number;
   #unpreferred: number;
+  #withElr: number;
 
   constructor(base: PartitionTally | null) {
     this.#replicas = new Map(base === null ? [] : base.#replicas);
     this.#leaders = new Map(base === null ? [] : base.#leaders);
     this.#reassigning = base?.reassigning ?? 0;
     this.#unpreferred = base?.unpreferred ?? 0;
+    this.#withElr = base?.withElr ?? 0;
   }
 
   replicasOn(brokerId: number): number {
@@ -47,6 +51,11 @@ export class PartitionTally {
     return this.#unpreferred;
   }
 
+  /** Partitions with eligible leader replicas, or a last known leader. */
+  get withElr(): number {
+    return this.#withElr;
+  }
+
   /** Counts a topic's partitions as `now` instead of `before`. Partitions that both share cost a comparison. */
   replace(before: readonly Counted[], now: readonly Counted[]): void {
     const length = Math.max(before.length, now.length);
@@ -60,7 +69,9 @@ export class PartitionTally {
     }
   }
 
-  #count({ addingReplicas, leader, removingReplicas, replicas }: Counted, sign: number, hasMoved: boolean): void {
+  #count(partition: Counted, sign: number, hasMoved: boolean): void {
+    const { addingReplicas, eligibleLeaderReplicas, lastKnownElr, leader, removingReplicas, replicas } = partition;
+    if (eligibleLeaderReplicas.length + lastKnownElr.length > 0) this.#withElr += sign;
     if (hasMoved) for (const id of replicas) this.#replicas.set(id, this.replicasOn(id) + sign);
     this.#leaders.set(leader, this.ledBy(leader) + sign);
     if (addingReplicas.length + removingReplicas.length > 0) this.#reassigning += sign;
