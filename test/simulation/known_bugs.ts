@@ -275,8 +275,8 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
   "stranded-waiter": {
     what: "a leader that becomes the only replica releases only the writes that are durable already",
     file: "engine/storage/partition/partition.ts",
-    right: "for (const waiter of this.#commits.takeAll()) this.#log.whenSettled(waiter);",
-    wrong: "this.#commits.release(this.highWatermark);",
+    right: "for (const waiter of this.#commits?.takeAll() ?? []) this.#log.whenSettled(waiter);",
+    wrong: "this.#commits?.release(this.highWatermark);",
     isOfSequenceOnly: true,
   },
   "late-fetch": {

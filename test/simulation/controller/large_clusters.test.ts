@@ -1,5 +1,6 @@
 /** Whole nodes with changes that take many batches and turns. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
+import { Replication } from "../../../engine/cluster/replication/replication.ts";
 import { watchProbes } from "../../../engine/core/base/probes.ts";
 import { PAGE_REPORTS_MAX } from "../../../engine/core/model/report_pages.ts";
 import { Chance } from "../../support/chance.ts";
@@ -28,6 +29,16 @@ test("a rolling restart in the smallest slices ends with every replica in sync a
     "replicas wait in the backlog",
   ];
   expect([...probes]).toEqual(expect.arrayContaining(wanted));
+});
+
+test("a stopping broker does not follow the leaders that replace it", () => {
+  const harness = new ClusterHarness(1, 2);
+  harness.createTopic("t", [[1, 2]]);
+  harness.until(() => harness.isLed("t"));
+  using follow = spyOn(Replication.prototype, "follow");
+  harness.world.wait(harness.node(1).stop());
+  expect(harness.partition("t").leader).toBe(2);
+  expect(follow.mock.calls.filter(([, { leader }]) => leader === 2)).toEqual([]);
 });
 
 test("after an outage with more leaderless replicas than a heartbeat takes, every partition gets a leader", () => {

@@ -1,16 +1,27 @@
 /** What a single node does with metadata changes that concern many partitions. */
 import { expect, spyOn, test } from "bun:test";
 import { ConfigResourceType } from "../../../../engine/cluster/metadata/image.ts";
+import { configRecord } from "../../../../engine/cluster/metadata/configs/topic_configs.ts";
 import { AlterOperation } from "../../../../engine/cluster/metadata/plans/plan_configs.ts";
 import { deleteTopics, incrementalAlterConfigs } from "../../../../engine/cluster/store/metadata_changes.ts";
 import type { Store } from "../../../../engine/cluster/store/store.ts";
 import { CHANGE } from "../../../../engine/cluster/store/store_metadata.ts";
+import { appendStart } from "../../../../engine/cluster/store/store_start.ts";
 import { watchProbes } from "../../../../engine/core/base/probes.ts";
 import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
 import { LogDirectories } from "../../../../engine/storage/directory/log_directories.ts";
+import { METADATA_RECORDS_PER_OPERATION_MAX } from "../../../../engine/core/model/limits.ts";
 import { Log } from "../../../../engine/storage/log/log.ts";
 import { simulatedDisk } from "../../../support/log_harness.ts";
-import { afterPowerCut, append, createTopics, openStore, topic, valuesOf } from "../../../support/store_harness.ts";
+import {
+  afterPowerCut,
+  append,
+  createTopics,
+  openMetadataLog,
+  openStore,
+  topic,
+  valuesOf,
+} from "../../../support/store_harness.ts";
 
 const { BROKER, TOPIC } = ConfigResourceType;
 const tuning = { metadata: { batchRecords: 2, turnSteps: 2 } };
@@ -62,4 +73,15 @@ test("a topic whose deletion waits behind a large change is created again only o
   const after = await openStore({ disk: afterPowerCut(disk), firstId: 1_000 });
   expect(valuesOf(after.partitions.find("a", 0)!)).toEqual(["new"]);
   await Promise.all([store.close(), after.close()]);
+});
+
+test("the records of a start may exceed what one batch holds", async () => {
+  const { log: metadata } = openMetadataLog(simulatedDisk());
+  metadata.lead();
+  const count = 2 * METADATA_RECORDS_PER_OPERATION_MAX;
+  const records = Array.from({ length: count }, (_, at) => configRecord(BROKER, "", `n${at}`, "v".repeat(500)));
+  await expect(metadata.append(records)).rejects.toThrow("is the limit");
+  await appendStart(metadata, records);
+  expect(metadata.image.configs(BROKER, "").size).toBe(count);
+  metadata.discard();
 });
