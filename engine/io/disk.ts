@@ -257,7 +257,7 @@ export interface DiskFile extends FileReader {
   removeSoon(): Soon<void>;
   /** The same off the loop: to find a name may wait for the device while its directory is written back. */
   removeLater(): Promise<void>;
-  /** Closes the descriptor unless it is in use or has unsynced writes. The next use opens the file again. */
+  /** Among many open files, closes the descriptor unless it is in use or has unsynced writes. The next use reopens it. */
   closeIdle(): void;
   /**
    * Lets the descriptor go (after pending promises and borrows). The handle must not be used again, but by

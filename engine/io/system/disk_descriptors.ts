@@ -118,9 +118,10 @@ export class DescriptorPool {
     if (slot.pins === 0) this.#close(slot);
   }
 
-  /** The slot will not be used for a long time. */
+  /** The slot will not be used for a long time. A read reopens it on the event loop, so a few stay open. */
   closeIfIdle(slot: DescriptorSlot): void {
-    if (slot.pins === 0 && slot.isSynced) this.#close(slot);
+    const isCrowded = this.#count > Math.min(IDLE_DESCRIPTORS_MAX, this.#limit / 2);
+    if (isCrowded && slot.pins === 0 && slot.isSynced) this.#close(slot);
   }
 
   closeIdle(): void {
@@ -264,6 +265,9 @@ export class DescriptorSlot {
 
 /** How many slots that must stay are passed over in search of one that may go: bounds one open. */
 const EVICTION_LOOKS_MAX = 64;
+
+/** Up to so many open files, those of idle logs stay open. */
+const IDLE_DESCRIPTORS_MAX = 10_000;
 
 /** Descriptors kept for the runtime itself: its loop, threads, standard streams, node_modules. */
 const RUNTIME_DESCRIPTORS = 64;

@@ -1,4 +1,4 @@
-/** A log that does not change costs no time and no descriptor, and continues as if it had never been idle. */
+/** A log that does not change costs no time, and continues as if it had never been idle. */
 import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -169,22 +169,25 @@ test("an idle log that is deleted refuses appends and waits", async () => {
   await expect(log.flush()).rejects.toThrow("a-0 was deleted");
 });
 
-test("an idle log holds no descriptor, also after the scrub has read it", async () => {
+test("an idle log holds no descriptor among many open files, also after the scrub has read it", async () => {
   const dir = mkdtempSync(join(tmpdir(), "millrace-idle-"));
   using _ = { [Symbol.dispose]: () => rmSync(dir, { recursive: true }) };
   writeFileSync(join(dir, "meta.properties"), "version=1\ncluster.id=c\nnode.id=1\n");
   const descriptors = new DescriptorPool(64);
-  const node = start({ disk: new NodeDisk({ native, descriptors, readOnly: false }), dir });
+  const disk = new NodeDisk({ native, descriptors, readOnly: false });
+  const node = start({ disk, dir });
+  for (let count = 0; count < 32; count++) disk.file(join(dir, `other-${count}.txt`)).create();
   const log = node.log("a");
   await node.write(log, makeBatch(["one"], { producerId: 7 }));
-  expect(descriptors.count).toBeGreaterThan(0);
+  expect(descriptors.count).toBeGreaterThan(32);
   for (let pass = 0; pass < 2; pass++) await node.directory.checkpointRecoveryPoints();
-  expect(descriptors.count).toBe(0);
+  expect(descriptors.count).toBe(32);
   while (node.directory.figures()[0]!.scrub.completedMs === 0) {
     await node.wait(1_000);
     await Bun.sleep(1);
   }
-  expect(descriptors.count).toBe(0);
+  expect(descriptors.count).toBe(32);
   expect(readValues(log)).toEqual(["one"]);
   await node.directory.close();
+  disk.closeIdle();
 });
