@@ -14,6 +14,7 @@ const FIRST_ID = 100;
 const TOPIC_PARTITIONS = 10;
 const TOPICS_PER_REQUEST = 500;
 const SESSION_S = 9;
+const SAMPLED_TOPICS = 200;
 /** A sole voter would otherwise begin as a single node, and restart when a broker registers. */
 const AS_MEMBER = { "controller.listener.enable": "true" };
 
@@ -45,6 +46,21 @@ async function createTopics(port: number, count: number): Promise<void> {
   }
 }
 
+/** Asks for a sample, and for a few topics at a time, so that the question is no load of its own. */
+async function untilLed(port: number, topicCount: number, deadIds: ReadonlySet<number>): Promise<void> {
+  for (let first = 0; first < SAMPLED_TOPICS; first += 10) {
+    const topics = range(10).map((at) => ({ name: `t${Math.floor(((first + at) * topicCount) / SAMPLED_TOPICS)}` }));
+    await eventually(async () => {
+      const response = await ask(port, metadataRequest, metadataResponse, { topics });
+      const isLed = response.topics.every(({ partitions }) =>
+        partitions.every(({ leaderId }) => leaderId >= 0 && !deadIds.has(leaderId)),
+      );
+      if (!isLed) await Bun.sleep(100);
+      return isLed;
+    }, Boolean);
+  }
+}
+
 export async function lostBrokers(run: LargeRun, voters: number): Promise<Figures> {
   const trio = await Trio.format({ ...(await kindOf(run)), voters, properties: AS_MEMBER });
   const nodes = trio.nodes.slice(0, voters);
@@ -71,11 +87,12 @@ export async function lostBrokers(run: LargeRun, voters: number): Promise<Figure
     const dead = brokers.filter((_, at) => at % 3 === 2);
     const [diedMs, usedS] = [performance.now(), loopCpuSeconds(active.pid)];
     for (const broker of dead) broker.die();
+    const [expiredMs, topicCount] = [diedMs + 1_000 * SESSION_S, run.partitions / TOPIC_PARTITIONS];
+    const deadIds = new Set(dead.map(({ id }) => id));
+    await Promise.all(nodes.map(({ port }) => untilLed(port, topicCount, deadIds)));
+    const newLeadersS = secondsSince(expiredMs);
     await untilListed(BROKERS - dead.length);
-    const failover = {
-      newLeadersS: secondsSince(diedMs + 1_000 * SESSION_S),
-      loopCpuS: loopCpuSeconds(active.pid) - usedS,
-    };
+    const failover = { newLeadersS, fencedS: secondsSince(expiredMs), loopCpuS: loopCpuSeconds(active.pid) - usedS };
     tell("the dead brokers are fenced");
     const returnedMs = performance.now();
     await Promise.all(dead.map((broker) => broker.start(active.controllerPort)));

@@ -10,8 +10,9 @@ import { EMPTY_STEP, stepOf } from "../metadata/plans/plan.ts";
 import type { Steps } from "../metadata/plans/plan.ts";
 import type { ClusterView } from "./cluster_view.ts";
 import { NO_LEADER } from "./election.ts";
+import type { PartitionEdit } from "./partition_change.ts";
 import { changeOf, changes, eachPartition, somePartition } from "./partition_search.ts";
-import type { Search } from "./partition_search.ts";
+import type { Search, Visit } from "./partition_search.ts";
 
 /**
  * Plans the partition changes caused by a broker joining or leaving. Those of a broker that leaves are written before
@@ -40,8 +41,9 @@ export function* isLastInSync(view: ClusterView, brokerId: number): Search<boole
  * epoch bump makes leaders forget its fetch position, or they would wait for it and propose to add it back.
  */
 export function relieveBroker(view: ClusterView, brokerId: number): Steps {
-  return changes(
+  return leadersFirst(
     view,
+    [brokerId],
     (partition, topic) => partition.isr.includes(brokerId) && hasOtherInSync(view, topic, partition, brokerId),
     ({ isr }) => ({ isr: isr.filter((id) => id !== brokerId), beginsEpoch: true }),
   );
@@ -162,11 +164,27 @@ export function* unregisterBroker(view: ClusterView, brokerId: number): Steps {
 function leaveSets(view: ClusterView, brokerIds: readonly number[]): Steps {
   const leaving = new Set(brokerIds);
   const isLeaving = (id: number): boolean => leaving.has(id);
-  return changes(
+  return leadersFirst(
     view,
+    brokerIds,
     ({ isr }) => isr.some(isLeaving),
     ({ isr }) => ({ isr: isr.filter((id) => !isLeaving(id)) }),
   );
+}
+
+/** Begins with the partitions that these brokers lead, because the others can still be read. */
+function* leadersFirst(
+  view: ClusterView,
+  brokerIds: readonly number[],
+  isConcerned: Visit<boolean>,
+  edit: (partition: PartitionImage) => PartitionEdit,
+): Steps {
+  const leaders = new Set(brokerIds.filter((id) => view.image.tally.ledBy(id) > 0));
+  for (const isLed of leaders.size > 0 ? [true, false] : [false]) {
+    const isDue: Visit<boolean> = (partition, topic, index) =>
+      leaders.has(partition.leader) === isLed && isConcerned(partition, topic, index);
+    yield* changes(view, isDue, edit);
+  }
 }
 
 function isInSets({ eligibleLeaderReplicas, isr }: PartitionImage, brokerId: number): boolean {

@@ -1,9 +1,11 @@
 /** Walks the partitions of a cluster in steps, so that the controller can serve others in between. */
+import { NO_LOGS } from "../../core/model/log_report.ts";
 import type { PartitionImage, TopicImage } from "../metadata/image.ts";
 import { EMPTY_STEP, stepOf } from "../metadata/plans/plan.ts";
 import type { Plan, Steps } from "../metadata/plans/plan.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
 import type { ClusterView } from "./cluster_view.ts";
+import { NO_LEADER } from "./election.ts";
 import type { ElectionKind } from "./election.ts";
 import { nextPartition, partitionChange } from "./partition_change.ts";
 import type { PartitionEdit } from "./partition_change.ts";
@@ -63,6 +65,7 @@ export function changeOf(
   election: ElectionKind | null,
 ): MetadataRecord | null {
   const before = topic.partitions[index]!;
-  const after = nextPartition(before, edit, view.rulesOf(topic, before, election), view.logsOf(topic.id, index));
+  const logs = before.leader === NO_LEADER ? view.logsOf(topic.id, index) : NO_LOGS;
+  const after = nextPartition(before, edit, view.rulesOf(topic, before, election), logs);
   return partitionChange(topic.id, index, before, after, view.image.metadataVersion);
 }

@@ -37,6 +37,7 @@ function* ofFeatures(image: MetadataImage, { base }: ImageDelta): Generator<Line
 }
 
 function* ofBrokers(image: MetadataImage, { base }: ImageDelta): Generator<Line> {
+  if (image.brokers === base.brokers) return;
   if (image.brokers.size === 1 && base.brokers.size === 1) return; // it logs its own start and shutdown
   for (const [brokerId, now] of image.brokers) {
     const before = base.brokers.get(brokerId);
@@ -62,11 +63,12 @@ function* ofTopics(image: MetadataImage, delta: ImageDelta): Generator<Line> {
   for (const id of delta.changedTopics) {
     const { name: topic, partitions: all } = image.topicById(id)!;
     const [from, to] = [delta.base.topicById(id)?.partitions.length, all.length];
+    if (from === to) continue;
     const replicas = all[0]?.replicas.length;
     const own = image.configs(ConfigResourceType.TOPIC, topic);
     const configs = Array.from(own, (pair) => pair.join("=")).join(" ") || undefined;
     if (from === undefined) yield ["info", "topic created", { topic, id, partitions: to, replicas, configs }];
-    else if (from !== to) yield ["info", "partitions added", { topic, from, to }];
+    else yield ["info", "partitions added", { topic, from, to }];
   }
 }
 
@@ -142,12 +144,15 @@ function noteReplicas(image: MetadataImage, changed: ChangedPartition, note: Not
     const removed = missingIn(now.replicas, before.replicas).sort().join() || undefined;
     if ((added ?? removed) !== undefined) note(changed, "info", "replicas reassigned", { added, removed });
   }
-  for (const brokerId of missingIn(now.isr, before.isr).filter((id) => now.replicas.includes(id))) {
+  for (const brokerId of before.isr) {
+    if (now.isr.includes(brokerId) || !now.replicas.includes(brokerId)) continue;
     const reason = unavailableReason(image, changed, brokerId) ?? "it fell behind, seems dead, or its disk failed";
     const level = image.brokers.get(brokerId)?.inControlledShutdown === true ? "info" : "warn";
     note(changed, level, "replicas are out of sync", { brokerId, reason });
   }
-  for (const brokerId of missingIn(before.isr, now.isr)) note(changed, "info", "replicas are in sync", { brokerId });
+  for (const brokerId of now.isr) {
+    if (!before.isr.includes(brokerId)) note(changed, "info", "replicas are in sync", { brokerId });
+  }
 }
 
 function unavailableReason(image: MetadataImage, { now }: ChangedPartition, brokerId: number): string | undefined {

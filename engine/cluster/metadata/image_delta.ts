@@ -47,7 +47,8 @@ export class ImageDelta {
   readonly #idsByName = new Map<string, Uuid | null>();
   readonly #configs = new Map<string, { type: number; name: string; values: Map<string, string> }>();
   readonly #features: Map<string, number>;
-  readonly #brokers: Map<number, BrokerImage>;
+  /** Null until one changes: a large change is thousands of deltas, and a cluster may have hundreds of brokers. */
+  #editedBrokers: Map<number, BrokerImage> | null = null;
   readonly #controllers: Map<number, ControllerImage>;
   readonly #preserved = new Map<string, Uint8Array | null>();
   #nextProducerId: number;
@@ -57,7 +58,6 @@ export class ImageDelta {
   constructor(base: MetadataImage) {
     this.base = base;
     this.#features = new Map(base.features);
-    this.#brokers = new Map(base.brokers);
     this.#controllers = new Map(base.controllers);
     this.#nextProducerId = base.nextProducerId;
     this.#producerIdsOwner = base.parts.producerIdsOwner;
@@ -108,7 +108,7 @@ export class ImageDelta {
       ...this.#applyTopics(),
       configs: this.#applyConfigs(),
       features: this.#features,
-      brokers: this.#brokers,
+      brokers: this.#editedBrokers ?? base.brokers,
       controllers: this.#controllers,
       nextProducerId: this.#nextProducerId,
       producerIdsOwner: this.#producerIdsOwner,
@@ -120,6 +120,10 @@ export class ImageDelta {
   topicId(name: string): Uuid | undefined {
     const changed = this.#idsByName.get(name);
     return changed === undefined ? this.base.topic(name)?.id : changed ?? undefined;
+  }
+
+  get #brokers(): Map<number, BrokerImage> {
+    return (this.#editedBrokers ??= new Map(this.base.brokers));
   }
 
   #createTopic({ name, topicId }: ValueOfRecord<"topic">): void {

@@ -62,6 +62,7 @@ export function metadataLogSettings(config: BrokerConfig, tuning?: Tuning): Meta
     snapshotIntervalMs: config.number("metadata.log.max.snapshot.interval.ms"),
     retentionBytes: config.number("metadata.max.retention.bytes"),
     retentionMs: config.number("metadata.max.retention.ms"),
+    yieldsToLargeChanges: true,
   };
 }
 

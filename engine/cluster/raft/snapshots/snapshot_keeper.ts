@@ -1,5 +1,7 @@
 import type { Cancel } from "../../../io/clock.ts";
-import type { Disk } from "../../../io/disk.ts";
+import { sleep } from "../../../io/async/wait.ts";
+import type { Disk, Soon } from "../../../io/disk.ts";
+import { andThen } from "../../../io/file_steps.ts";
 import type { Logger } from "../../../io/logger.ts";
 import type { Log } from "../../../storage/log/log.ts";
 import type { LogEnvironment } from "../../../storage/segment/log_environment.ts";
@@ -25,6 +27,8 @@ export interface SnapshotSettings {
   readonly retentionMs: number;
   /** The log also has to outgrow the last snapshot, so that a large state is not written again and again. */
   readonly waitsForOwnSize?: boolean;
+  /** A snapshot is written slowly during a large change, for which clients may be waiting. */
+  readonly yieldsToLargeChanges?: boolean;
 }
 
 export interface SnapshotKeeperOptions {
@@ -50,6 +54,10 @@ const AGE_CHECK_MS = 60_000;
  */
 const STOP_SNAPSHOT_BYTES_MIN = 4 * 1024;
 const STOP_SNAPSHOT_BYTES_MAX = 1024 * 1024;
+
+/** After this many committed bytes, a snapshot that yields to them pauses before its next batch. */
+const LARGE_CHANGE_BYTES = 16 * 1024;
+const YIELD_MS = 100;
 
 /** Room for the header of a snapshot, which is its first batch. */
 const HEADER_BYTES = 4096;
@@ -160,12 +168,19 @@ export class SnapshotKeeper {
   async #writeFile(path: string, batches: Iterable<Uint8Array>): Promise<number> {
     const file = this.#disk.file(`${path}.tmp`);
     let size = 0;
+    let seenBytes = this.#bytesSince;
+    const yieldToChanges = (): Soon<void> => {
+      const { environment, settings } = this.#options;
+      if (settings.yieldsToLargeChanges !== true || this.#bytesSince - seenBytes < LARGE_CHANGE_BYTES) return;
+      seenBytes = this.#bytesSince;
+      return sleep(environment.clock, YIELD_MS);
+    };
     try {
       await file.createSoon("keep");
       await file.truncateSoon(0);
       await this.#work.run(batches, (batch) => {
         size += batch.length;
-        return file.writeSoon([batch], size - batch.length);
+        return andThen(file.writeSoon([batch], size - batch.length), yieldToChanges);
       });
       await file.sync();
       await file.renameToSoon(path);

@@ -27,6 +27,17 @@ describe("a broker", () => {
     expect(replayed(view.image, records).brokers.get(1)!.fenced).toBe(true);
   });
 
+  test("that dies loses its leaderships before the other ISRs", () => {
+    const view = clusterView({
+      brokers: BROKERS,
+      partitions: [partition([2, 1]), partition([1, 2]), partition([3, 1])],
+    });
+    const changed = fenceBroker(view, 1).flatMap(({ kind, value }) =>
+      kind === "partitionChange" ? value.partitionId : [],
+    );
+    expect(changed).toEqual([1, 0, 2]);
+  });
+
   test("that was the last one stays eligible, and leads again when it is back", () => {
     const view = clusterView({ brokers: BROKERS, partitions: [partition([1], {})] });
     const dead = replayed(view.image, fenceBroker(view, 1));

@@ -137,6 +137,18 @@ describe("snapshots", () => {
     expect(contentOf(openMetadataLog(disk).log.image)).toEqual(contentOf(log.image));
   });
 
+  test("pause for a large change, and then go on", async () => {
+    const disk = simulatedDisk();
+    const { log, clock } = await started(disk, { snapshotBytes: 200_000, yieldsToLargeChanges: true });
+    const large = (name: string, count: number) => Array.from({ length: count }, (_, at) => set(`${name}${at}`, "v".repeat(1_000)));
+    await Promise.all([log.append(large("a", 210)), log.append(large("b", 20))]);
+    await microtasks();
+    expect(snapshotNames(disk)).toEqual([]);
+    clock.advance(100);
+    await microtasks();
+    expect(snapshotNames(disk)).toHaveLength(1);
+  });
+
   test("are written when changes have waited for an hour", async () => {
     const disk = simulatedDisk();
     const { log, clock } = await started(disk);
