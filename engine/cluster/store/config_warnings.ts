@@ -3,6 +3,8 @@ import { groupConfigProblems } from "../metadata/configs/group_configs.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import { ConfigResourceType } from "../metadata/image.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
+import { clusterRole } from "../../core/config/member_config.ts";
+import { PARTITION_LIMIT_CONFIGS } from "../../core/config/partition_limits.ts";
 import type { Problem } from "../../core/model/problem.ts";
 import { harmfulConfigs, stateKeptIn } from "../../core/config/internal_topic_config.ts";
 import { topicConfigsInvalidReason } from "../../core/config/topic_config.ts";
@@ -40,6 +42,12 @@ export class ConfigWarnings {
       ...config.contradictions().map(({ text }) => ({ what: contradiction, reason: text })),
     ];
     for (const warning of this.#ofBroker) this.#warnOnce(warning);
+    // Not a problem for /health, because the controllers may have the same file.
+    for (const { name } of PARTITION_LIMIT_CONFIGS) {
+      if (!config.isSet(name) || clusterRole(config) !== "broker") continue;
+      const reason = `set ${name} on the controllers too, or with \`millrace configs --alter --entity-type brokers\``;
+      this.#warnOnce({ what: "a limit in the properties of a node that is no controller has no effect", reason });
+    }
   }
 
   tellGroups(config: BrokerConfig, image: MetadataImage): void {

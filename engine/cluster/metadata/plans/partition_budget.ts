@@ -1,8 +1,12 @@
+import { ConfigSource } from "../../../core/config/config_definition.ts";
 import { stateKeptIn } from "../../../core/config/internal_topic_config.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
+import { ConfigResourceType } from "../image.ts";
 import type { MetadataImage, PartitionImage } from "../image.ts";
 import { Refusal } from "./plan.ts";
 import type { PlanContext } from "./plan.ts";
+
+const REPLICAS_CONFIG = "max.broker.partitions";
 
 /**
  * PartitionBudget: what one request may still add within max.partitions and max.broker.partitions. Only additions are
@@ -13,18 +17,22 @@ import type { PlanContext } from "./plan.ts";
 export class PartitionBudget {
   readonly #image: MetadataImage;
   readonly #partitionsMax: number;
+  /** For a broker without a value of its own. */
   readonly #replicasMax: number;
+  readonly #replicasMaxOf = new Map<number, number>();
   readonly #addedReplicas = new Map<number, number>();
   #addedPartitions = 0;
 
   constructor({ config, image }: Pick<PlanContext, "config" | "image">) {
     this.#image = image;
     this.#partitionsMax = config.number("max.partitions");
-    this.#replicasMax = config.number("max.broker.partitions");
+    // The controller's own broker may have a value that is not meant for the others.
+    const forAll = config.synonyms([REPLICAS_CONFIG]).find(({ source }) => source !== ConfigSource.DYNAMIC_BROKER);
+    this.#replicasMax = Number(forAll!.value);
   }
 
   hasRoom(brokerId: number): boolean {
-    return this.#replicasOn(brokerId) < this.#replicasMax;
+    return this.#replicasOn(brokerId) < this.#limitOf(brokerId);
   }
 
   addPartitions(topic: string, partitions: readonly PartitionImage[]): void {
@@ -48,12 +56,23 @@ export class PartitionBudget {
     const counts = new Map<number, number>();
     for (const id of brokerIds) counts.set(id, (counts.get(id) ?? 0) + 1);
     for (const [id, count] of counts) {
-      const total = this.#replicasOn(id) + count;
-      if (total <= this.#replicasMax || stateKeptIn(topic) !== null) continue;
-      const text = `Broker ${id} would have ${total} replicas, and max.broker.partitions is ${this.#replicasMax}`;
+      const [total, limit] = [this.#replicasOn(id) + count, this.#limitOf(id)];
+      if (total <= limit || stateKeptIn(topic) !== null) continue;
+      const text = `Broker ${id} would have ${total} replicas, and max.broker.partitions is ${limit}`;
       throw new Refusal(ErrorCode.POLICY_VIOLATION, `${text}: add brokers, or raise it if they have the memory.`);
     }
     for (const [id, count] of counts) this.#addedReplicas.set(id, (this.#addedReplicas.get(id) ?? 0) + count);
+  }
+
+  #limitOf(brokerId: number): number {
+    let limit = this.#replicasMaxOf.get(brokerId);
+    if (limit === undefined) {
+      // Kafka's controller stores any text under a name that it does not know.
+      const own = Number(this.#image.configs(ConfigResourceType.BROKER, String(brokerId)).get(REPLICAS_CONFIG));
+      limit = own >= 1 ? own : this.#replicasMax;
+      this.#replicasMaxOf.set(brokerId, limit);
+    }
+    return limit;
   }
 
   #replicasOn(brokerId: number): number {

@@ -16,6 +16,8 @@ import {
 import type { PartitionName } from "./reassignment_file.ts";
 import { byName } from "./reassignment_file.ts";
 
+const REFUSALS_SHOWN_MAX = 3;
+
 const TIMEOUT_MS = 30_000;
 
 /** A reassignment in progress. `replicas` holds both the old and the new replicas. */
@@ -71,7 +73,9 @@ export async function reassign(
           `${name}-${partitionIndex}: ${errorMessage || findErrorMessage(errorCode)}`,
       ),
   );
-  if (refused.length > 0) throw new UsageError(`the cluster refused ${refused.join("; ")}`);
+  if (refused.length === 0) return;
+  const more = refused.length > REFUSALS_SHOWN_MAX ? [`and ${refused.length - REFUSALS_SHOWN_MAX} more`] : [];
+  throw new UsageError(`the cluster refused ${[...refused.slice(0, REFUSALS_SHOWN_MAX), ...more].join("; ")}`);
 }
 
 /** Ignores partitions for which the election is not needed or not possible. */

@@ -1,10 +1,14 @@
 /** max.partitions and max.broker.partitions. */
 import { expect, test } from "bun:test";
+import { brokerChangesRefusal } from "../../../../engine/cluster/metadata/broker_changes.ts";
+import { configRecord } from "../../../../engine/cluster/metadata/configs/topic_configs.ts";
 import type { Outcome } from "../../../../engine/cluster/metadata/plans/plan.ts";
+import { ConfigWarnings } from "../../../../engine/cluster/store/config_warnings.ts";
 import { BrokerConfig } from "../../../../engine/core/config/broker_config.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { broker, clusterImage, partition } from "../../../support/clusters.ts";
 import { planContext, replayed } from "../../../support/images.ts";
+import { RecordingLogger } from "../../../support/store_harness.ts";
 import { planCreatePartitions, planCreateTopics, planReassignments } from "../../../support/whole_plans.ts";
 
 const { NONE, POLICY_VIOLATION } = ErrorCode;
@@ -48,6 +52,33 @@ test("a full broker gets no new partitions while others have room", () => {
   expect([tally.replicasOn(1), tally.replicasOn(2)]).toEqual([3, 3]);
   const [refused] = planCreateTopics(context, [topic("a", 1, 2)]).results;
   expect(refused!.errorMessage).toContain("Broker 1 would have 4 replicas, and max.broker.partitions is 3");
+});
+
+test("a broker's own limit holds for it alone, also if it is the controller", () => {
+  const own = new Map([["max.broker.partitions", "3"]]);
+  const context = {
+    ...planContext(replayed(image, [configRecord(4, "1", "max.broker.partitions", "3")])),
+    config: BrokerConfig.defaults().withDynamic(new Map(), own),
+  };
+  const { tally } = replayed(image, planCreateTopics(context, [topic("a", 10)]).records);
+  expect([tally.replicasOn(1), tally.replicasOn(2)]).toEqual([3, 11]);
+  expect(codes(planCreateTopics(context, [topic("a", 1, 2)]))).toEqual([POLICY_VIOLATION]);
+});
+
+test("max.partitions cannot be set for one broker", () => {
+  const refusalFor = (name: string) =>
+    brokerChangesRefusal(BrokerConfig.defaults(), name, new Map([["max.partitions", "5"]]))?.errorMessage;
+  expect([refusalFor(""), refusalFor("1")]).toEqual([undefined, "Set max.partitions for all brokers, not for one"]);
+});
+
+test.each([
+  ["broker", 1],
+  ["broker,controller", 0],
+])("a limit in the properties of a %s gives %d warnings", (roles, count) => {
+  const logger = new RecordingLogger();
+  const config = BrokerConfig.defaults().withStatic("process.roles", roles).withStatic("max.partitions", "5");
+  new ConfigWarnings(logger).tellBroker(config);
+  expect(logger.lines.filter((line) => line.includes("set max.partitions on the controllers"))).toHaveLength(count);
 });
 
 test("replicas can leave a broker that is beyond the limit, but not move to it", () => {
