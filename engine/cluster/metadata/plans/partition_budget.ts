@@ -31,8 +31,9 @@ export class PartitionBudget {
     this.#replicasMax = Number(forAll!.value);
   }
 
-  hasRoom(brokerId: number): boolean {
-    return this.#replicasOn(brokerId) < this.#limitOf(brokerId);
+  /** Negative if the broker is beyond its limit. */
+  roomOn(brokerId: number): number {
+    return this.#limitOf(brokerId) - this.#replicasOn(brokerId);
   }
 
   addPartitions(topic: string, partitions: readonly PartitionImage[]): void {

@@ -19,13 +19,36 @@ export function isActive(broker: BrokerImage | undefined): broker is BrokerImage
   return broker !== undefined && !broker.fenced && !broker.inControlledShutdown;
 }
 
-/** Where replicas of new partitions go when the request leaves that to us. Full brokers are a last resort. */
-export function newPlacer({ below, image }: PlanContext, budget: PartitionBudget, factor: number): ReplicaPlacer {
+/**
+ * Where the replicas of new partitions go when the request leaves that to us. Full brokers are avoided unless that
+ * would put a partition on fewer racks or machines; the budget then refuses it.
+ */
+export function placeReplicas(
+  { below, image }: PlanContext,
+  budget: PartitionBudget,
+  { count, factor }: { readonly count: number; readonly factor: number },
+): number[][] {
   const all = [...image.brokers.values()].filter((broker) => takesReplicas(image, broker));
-  const withRoom = all.filter(({ id }) => budget.hasRoom(id));
-  const brokers = withRoom.length >= factor && withRoom.some(isActive) ? withRoom : all;
-  const usable = brokers.map((one) => ({ id: one.id, rack: one.rack, machine: machineOf(one), isFenced: one.fenced }));
-  return new ReplicaPlacer(usable, below);
+  const room = new Map(all.map(({ id }) => [id, budget.roomOn(id)]));
+  const newPlacer = (): ReplicaPlacer => {
+    const withRoom = all.filter(({ id }) => room.get(id)! > 0);
+    const isEnough = withRoom.length === all.length || (withRoom.some(isActive) && spreadsAsWell(withRoom, all, factor));
+    const brokers = isEnough ? withRoom : all;
+    const usable = brokers.map((one) => ({ id: one.id, rack: one.rack, machine: machineOf(one), isFenced: one.fenced }));
+    return new ReplicaPlacer(usable, below);
+  };
+  let placer = newPlacer();
+  return Array.from({ length: count }, () => {
+    const replicas = placer.place(factor);
+    for (const id of replicas) room.set(id, room.get(id)! - 1);
+    if (replicas.some((id) => room.get(id) === 0)) placer = newPlacer();
+    return replicas;
+  });
+}
+
+function spreadsAsWell(some: readonly BrokerImage[], all: readonly BrokerImage[], factor: number): boolean {
+  const units: ((broker: BrokerImage) => unknown)[] = [({ id }) => id, ({ rack }) => rack, machineOf];
+  return units.every((unitOf) => new Set(some.map(unitOf)).size >= Math.min(factor, new Set(all.map(unitOf)).size));
 }
 
 /** One that has finished its stop is a last resort, as any fenced one: topics are made during restarts. */

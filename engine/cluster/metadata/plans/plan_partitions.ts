@@ -4,7 +4,7 @@ import { partitionRecord } from "../image_records.ts";
 import { internalGrowthRefusal } from "../internal_topics.ts";
 import { registryTopicRefusal } from "../registry_topic.ts";
 import { PartitionBudget } from "./partition_budget.ts";
-import { checkAssignment, checkSomeActive, newPartition, newPlacer } from "./placement.ts";
+import { checkAssignment, checkSomeActive, newPartition, placeReplicas } from "./placement.ts";
 import type { Outcome, PlanContext, Steps } from "./plan.ts";
 import {
   DONE,
@@ -89,9 +89,8 @@ function planGrowth(
     checkAssignment(image, replicas, factor);
     checkSomeActive(image, before + index, replicas);
   });
-  const placer = newPlacer(context, budget, factor);
-  const partitions = Array.from({ length: additional }, (_, index) =>
-    newPartition(image, assignments?.[index] ?? placer.place(factor)));
+  const placed = assignments ?? placeReplicas(context, budget, { count: additional, factor });
+  const partitions = placed.map((replicas) => newPartition(image, replicas));
   budget.addPartitions(topic.name, partitions);
   return partitions.map((partition, index) =>
     partitionRecord(topic.id, before + index, partition, image.metadataVersion));

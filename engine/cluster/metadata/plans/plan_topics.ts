@@ -11,7 +11,7 @@ import { describeTopicValues } from "../configs/describe_configs.ts";
 import type { PartitionImage } from "../image.ts";
 import { partitionRecord } from "../image_records.ts";
 import { PartitionBudget } from "./partition_budget.ts";
-import { checkAssignment, checkSomeActive, newPartition, newPlacer } from "./placement.ts";
+import { checkAssignment, checkSomeActive, newPartition, placeReplicas } from "./placement.ts";
 import type { Outcome, PlanContext, Steps } from "./plan.ts";
 import { DONE, Refusal, TOO_MANY_PARTITIONS, attempt, refused, separateDuplicates } from "./plan.ts";
 import { internalTieringRefusal, topicConfigsRefusal } from "./plan_configs.ts";
@@ -200,9 +200,8 @@ function placedPartitions(context: PlanContext, topic: TopicRequest, budget: Par
   const factor = topic.replicationFactor === -1
     ? config.number("default.replication.factor")
     : topic.replicationFactor;
-  const placer = newPlacer(context, budget, factor);
   const count = partitionCount(context, topic);
-  return Array.from({ length: count }, () => newPartition(image, placer.place(factor)));
+  return placeReplicas(context, budget, { count, factor }).map((replicas) => newPartition(image, replicas));
 }
 
 function partitionCount({ config }: PlanContext, topic: TopicRequest): number {

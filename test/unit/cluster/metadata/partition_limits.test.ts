@@ -54,6 +54,21 @@ test("a full broker gets no new partitions while others have room", () => {
   expect(refused!.errorMessage).toContain("Broker 1 would have 4 replicas, and max.broker.partitions is 3");
 });
 
+test("a broker that fills up during a creation gets no more, while others have room", () => {
+  const context = limited("max.broker.partitions", 10);
+  const { tally } = replayed(image, planCreateTopics(context, [topic("a", 16)]).records);
+  expect([tally.replicasOn(1), tally.replicasOn(2)]).toEqual([10, 10]);
+  const grown = planCreatePartitions(context, [{ name: "t", count: 20, assignments: null }]);
+  expect([codes(grown), codes(planCreateTopics(context, [topic("a", 17)]))]).toEqual([[NONE], [POLICY_VIOLATION]]);
+});
+
+test("a full rack does not put all replicas of a partition into another", () => {
+  const brokers = [broker(1, { rack: "a" }), broker(2, { rack: "b" }), broker(3, { rack: "b" })];
+  const racks = clusterImage({ brokers, partitions: [partition([1])] });
+  const context = { ...limited("max.broker.partitions", 1), image: racks };
+  expect(codes(planCreateTopics(context, [topic("a", 1, 2), topic("b", 2, 1)]))).toEqual([POLICY_VIOLATION, NONE]);
+});
+
 test("a broker's own limit holds for it alone, also if it is the controller", () => {
   const own = new Map([["max.broker.partitions", "3"]]);
   const context = {
