@@ -1,4 +1,6 @@
 import { assert } from "../../core/base/assert.ts";
+import { finishWith } from "../../core/base/steps.ts";
+import type { Pauses } from "../../core/base/steps.ts";
 import type { Lifetime } from "../../io/async/lifetime.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import { findApi, requestHeaderVersion, responseHeaderVersion } from "../../core/wire/apis.ts";
@@ -15,6 +17,7 @@ import type { Frame } from "../../core/wire/frame_splitter.ts";
 import { requestHeader, responseHeader } from "../../core/wire/headers.ts";
 import { Reader } from "../../core/wire/reader.ts";
 import type { Fields, InputOfFields, Message, ValueOfFields } from "../../core/wire/schema.ts";
+import { decodeInSteps } from "../../core/wire/step_codec.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { VersionRange } from "../../core/wire/version_range.ts";
@@ -265,11 +268,31 @@ export class Client {
     return version >= Math.max(server.first, request.versions.first) ? version : -1;
   }
 
-  async call<Q extends Fields, S extends Fields>(
+  call<Q extends Fields, S extends Fields>(
     call: Call<Q, S>,
     value: InputOfFields<Q>,
     version = this.versionOf(call.request),
   ): Promise<ValueOfFields<S>> {
+    return this.#exchange(call, value, version, (reader) => decodeFrom(call.response, version, reader));
+  }
+
+  /** Like `call`, for a node that asks for a response which grows with the cluster. Later calls may resolve first. */
+  async callInTurns<Q extends Fields, S extends Fields>(
+    call: Call<Q, S>,
+    value: InputOfFields<Q>,
+    pauses: Pauses,
+  ): Promise<ValueOfFields<S>> {
+    const version = this.versionOf(call.request);
+    const { at, bytes, end, heapLeft } = await this.#exchange(call, value, version, (reader) => reader);
+    return finishWith(pauses, decodeInSteps(call.response, version, bytes, at, end, heapLeft));
+  }
+
+  async #exchange<Q extends Fields, S extends Fields, Result>(
+    call: Call<Q, S>,
+    value: InputOfFields<Q>,
+    version: number,
+    read: (body: Reader) => Result,
+  ): Promise<Result> {
     assert(call.request.apiKey === call.response.apiKey, "a response to another request");
     const api = findApi(call.request.apiKey);
     assert(api !== undefined, "no such api", call.request.apiKey);
@@ -277,9 +300,9 @@ export class Client {
     if (this.#lost !== null) throw this.#lost;
     const correlationId = this.#nextCorrelationId++;
     const requestBytes = this.#send(call.request, version, value, correlationId);
-    const answered = new Promise<ValueOfFields<S>>((resolve, reject) => {
+    const answered = new Promise<Result>((resolve, reject) => {
       this.#waiting.set(correlationId, {
-        answered: (reader) => resolve(decodeFrom(call.response, version, reader)),
+        answered: (reader) => resolve(read(reader)),
         failed: reject,
         requestBytes,
         headerVersion: responseHeaderVersion(api, version),

@@ -22,9 +22,10 @@ export function decodeInSteps<F extends Fields>(
   bytes: Uint8Array,
   start: number,
   end: number,
+  heapBytesMax: number = REQUEST_HEAP_BYTES_MAX,
 ): Generator<void, ValueOfFields<F>, undefined> {
   const decoder = (versionsOf(DECODERS, message)[version] ??= compileStepDecoder(message, version));
-  return decoder(new Reader(bytes, start, end, REQUEST_HEAP_BYTES_MAX)) as Generator<void, ValueOfFields<F>, undefined>;
+  return decoder(new Reader(bytes, start, end, heapBytesMax)) as Generator<void, ValueOfFields<F>, undefined>;
 }
 
 /** Like `encode`, for a version that the message has. `value` must not change until the last step. */

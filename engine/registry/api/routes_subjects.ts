@@ -11,7 +11,7 @@ import type { ApiCall } from "./call.ts";
 import { textFor, versionResponse } from "./responses.ts";
 import { validSchemaOf } from "../state/candidate.ts";
 import { propertiesOf } from "../state/contracts.ts";
-import { compareText, sortSteps } from "../../server/kafka/sort_steps.ts";
+import { compareText, sortSteps } from "../../core/base/sort_steps.ts";
 
 /** The subjects that match `subjectPrefix` and that the user may see, including soft-deleted ones, in order. */
 const SUBJECTS_PER_STEP = 256;

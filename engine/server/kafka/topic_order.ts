@@ -1,7 +1,7 @@
 /** The names of all topics in order, kept up to date by the differences between images, and only when asked for. */
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import type { Clock } from "../../io/clock.ts";
-import { compareText, mergeSteps, sortSteps } from "./sort_steps.ts";
+import { compareText, mergeSteps, sortSteps } from "../../core/base/sort_steps.ts";
 import { finishInTurns } from "./turns.ts";
 
 /** Each of these changes moves half the list, which for so few is cheaper than comparing every name. */

@@ -1,3 +1,4 @@
+import { finishWith } from "../../core/base/steps.ts";
 import type { Clock } from "../../io/clock.ts";
 import { Turn, endOfTick } from "../../io/async/turn.ts";
 import { TURN_MS_MAX } from "../net/broker_limits.ts";
@@ -47,12 +48,8 @@ export async function mapInTurns<Item, Result>(
 }
 
 /** Runs a generator to its end and returns its result. It yields to the event loop only where the generator pauses. */
-export async function finishInTurns<Result>(clock: Clock, steps: Iterator<unknown, Result>): Promise<Result> {
-  const turn = new Turn(clock, TURN_MS_MAX);
-  for (let step = steps.next(); ; step = steps.next()) {
-    if (step.done === true) return step.value;
-    if (turn.isOver) await turn.next();
-  }
+export function finishInTurns<Result>(clock: Clock, steps: Iterator<unknown, Result>): Promise<Result> {
+  return finishWith(new Turn(clock, TURN_MS_MAX), steps);
 }
 
 /** `once` for lists that may be as long as the cluster is large. */

@@ -16,7 +16,7 @@ import { pageOf } from "./listing.ts";
 import { Refusal } from "./refusal.ts";
 import { requirePermission } from "./request_context.ts";
 import type { RequestContext } from "./request_context.ts";
-import { compareText, sortSteps } from "../../server/kafka/sort_steps.ts";
+import { compareText, sortSteps } from "../../core/base/sort_steps.ts";
 import { finishInTurns, mapInTurns } from "../../server/kafka/turns.ts";
 
 export async function listAcls(context: RequestContext, query: ApiRequest<"acls">): Promise<ApiResponse<"acls">> {
@@ -88,7 +88,7 @@ async function remove({ cluster }: RequestContext, acls: readonly Acl[]): Promis
 
 async function describeAcls({ broker, cluster }: RequestContext, resourceTypeFilter: ResourceType): Promise<Acl[]> {
   const client = await cluster.broker(broker.store.nodeId);
-  const { errorCode, errorMessage, resources } = await client.call(
+  const { errorCode, errorMessage, resources } = await client.callInTurns(
     { request: describeAclsRequest, response: describeAclsResponse },
     {
       resourceTypeFilter,
@@ -99,6 +99,7 @@ async function describeAcls({ broker, cluster }: RequestContext, resourceTypeFil
       operation: Operation.ANY,
       permissionType: Permission.ANY,
     },
+    new Turn(broker.clock),
   );
   refuseError(errorCode, "ACLs", errorMessage);
   const lists = await mapInTurns(broker.clock, resources, ({ acls, ...resource }) =>

@@ -13,7 +13,7 @@ import { brokersOf } from "./nodes.ts";
 import { Refusal } from "./refusal.ts";
 import { requirePermission, may, unheard } from "./request_context.ts";
 import type { RequestContext } from "./request_context.ts";
-import { compareText, sortSteps } from "../../server/kafka/sort_steps.ts";
+import { compareText, sortSteps } from "../../core/base/sort_steps.ts";
 import { finishInTurns, mapInTurns } from "../../server/kafka/turns.ts";
 
 const GROUPS_AT_ONCE = 10;

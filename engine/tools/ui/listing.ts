@@ -2,7 +2,7 @@ import type { Cluster } from "../../cluster/client/cluster.ts";
 import type { ListQuery, Listed } from "./browser/api.ts";
 import type { RequestContext } from "./request_context.ts";
 import type { Clock } from "../../io/clock.ts";
-import { sortSteps } from "../../server/kafka/sort_steps.ts";
+import { sortSteps } from "../../core/base/sort_steps.ts";
 import { finishInTurns, mapInTurns } from "../../server/kafka/turns.ts";
 
 export const ROWS_MAX = 50;

@@ -6,7 +6,7 @@ import type { ApiRequest, ApiResponse, SchemaOrigin, SubjectCheck, SubjectRow, S
 import { pageOf, sorted } from "./listing.ts";
 import { Refusal } from "./refusal.ts";
 import type { RequestContext } from "./request_context.ts";
-import { compareText, sortSteps } from "../../server/kafka/sort_steps.ts";
+import { compareText, sortSteps } from "../../core/base/sort_steps.ts";
 import { finishInTurns, mapInTurns } from "../../server/kafka/turns.ts";
 
 const LOOKUPS_AT_ONCE = 8;

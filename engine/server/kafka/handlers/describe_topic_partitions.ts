@@ -23,7 +23,7 @@ import { TOPIC_OPERATIONS, describePartition } from "../cluster_view.ts";
 import { Turn } from "../../../io/async/turn.ts";
 import { TURN_MS_MAX } from "../../net/broker_limits.ts";
 import { DESCRIBE_TOPIC } from "../../security/needs.ts";
-import { compareText, sortSteps } from "../sort_steps.ts";
+import { compareText, sortSteps } from "../../../core/base/sort_steps.ts";
 import { placeOf, topicNamesInOrder } from "../topic_order.ts";
 import { finishInTurns } from "../turns.ts";
 

@@ -13,7 +13,7 @@ import { findApi } from "../../../core/wire/apis.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
 import { servedApi } from "../call.ts";
 import type { AnswerOf, Call } from "../call.ts";
-import { compareText, sortSteps } from "../sort_steps.ts";
+import { compareText, sortSteps } from "../../../core/base/sort_steps.ts";
 import { topicNamesInOrder } from "../topic_order.ts";
 import { finishInTurns, mapInTurns } from "../turns.ts";
 
