@@ -1,5 +1,7 @@
 import type { Call } from "../client/client.ts";
 import { refuseError } from "../client/coordinators.ts";
+import { NO_PAUSES } from "../../core/base/steps.ts";
+import type { Pauses } from "../../core/base/steps.ts";
 import { describeLogDirsRequest, describeLogDirsResponse } from "../../core/wire/api/35_describe_log_dirs.ts";
 import type { Fields, InputOfFields, ValueOfFields } from "../../core/wire/schema.ts";
 import { keyOf } from "./layout.ts";
@@ -54,6 +56,7 @@ export interface StoredReplicas {
 export async function storedReplicas(
   broker: BrokerConnection,
   wanted: readonly PartitionName[] | null,
+  pauses: Pauses = NO_PAUSES,
 ): Promise<StoredReplicas> {
   const topics =
     wanted &&
@@ -68,6 +71,7 @@ export async function storedReplicas(
   refuseError(errorCode, "the partition sizes");
   const sizes = new Map<string, number>();
   for (const { name: topic, partitions } of results.flatMap((result) => result.topics)) {
+    if (pauses.isOver) await pauses.next();
     for (const { isFutureKey, partitionIndex: partition, partitionSize } of partitions) {
       if (!isFutureKey) sizes.set(keyOf({ topic, partition }), partitionSize);
     }

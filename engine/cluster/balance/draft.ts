@@ -1,5 +1,8 @@
 import { assert } from "../../core/base/assert.ts";
-import { loadsOf, movesTo } from "./layout.ts";
+import { sortSteps } from "../../core/base/sort_steps.ts";
+import { eachSteps, mapSteps } from "../../core/base/steps.ts";
+import type { Stepwise } from "../../core/base/steps.ts";
+import { loadsSteps, movesTo } from "./layout.ts";
 import type { BalanceBroker, BrokerLoad, Layout, Move, SizedPartition } from "./layout.ts";
 import { failureDomainsOf, sharedMachineIds } from "../metadata/plans/failure_domains.ts";
 import { Partners } from "../metadata/plans/partners.ts";
@@ -14,6 +17,10 @@ export interface DraftPartition {
 export interface DraftBroker extends BrokerLoad {
   readonly id: number;
   readonly partitions: Set<DraftPartition>;
+}
+
+export function largestFirst(one: DraftPartition, other: DraftPartition): number {
+  return other.bytes - one.bytes;
 }
 
 /**
@@ -31,8 +38,20 @@ export class Draft {
   readonly #racks: ReadonlyMap<number, string | null>;
   readonly #machines: ReadonlyMap<number, number>;
 
-  constructor(layout: Layout) {
-    const loads = loadsOf(layout);
+  static *of(layout: Layout): Stepwise<Draft> {
+    const unsorted = yield* mapSteps(layout.partitions, (before) => ({
+      before,
+      bytes: before.bytes,
+      replicas: [...before.replicas],
+    }));
+    const draft = new Draft(layout, yield* loadsSteps(layout), yield* sortSteps(unsorted, largestFirst));
+    yield* eachSteps(draft.partitions, (partition) => {
+      for (const id of partition.replicas) draft.broker(id)?.partitions.add(partition);
+    });
+    return draft;
+  }
+
+  private constructor(layout: Layout, loads: ReadonlyMap<number, BrokerLoad>, partitions: readonly DraftPartition[]) {
     this.#racks = failureDomainsOf(layout.brokers);
     this.#machines = sharedMachineIds(layout.brokers);
     this.partners = new Partners(layout.brokers.filter(({ isCordoned }) => !isCordoned));
@@ -40,12 +59,7 @@ export class Draft {
       .filter(({ isCordoned, isFenced }) => !isCordoned && !isFenced)
       .map(({ id }) => ({ id, ...loads.get(id)!, partitions: new Set<DraftPartition>() }));
     this.#byId = new Map(this.brokers.map((broker) => [broker.id, broker]));
-    this.partitions = layout.partitions
-      .map((before) => ({ before, bytes: before.bytes, replicas: [...before.replicas] }))
-      .sort((one, other) => other.bytes - one.bytes);
-    for (const partition of this.partitions) {
-      for (const id of partition.replicas) this.#byId.get(id)?.partitions.add(partition);
-    }
+    this.partitions = partitions;
   }
 
   broker(id: number): DraftBroker | undefined {
@@ -92,7 +106,7 @@ export class Draft {
     leader.leaders++;
   }
 
-  moves(): Move[] {
+  moves(): Stepwise<Move[]> {
     return movesTo(this.partitions);
   }
 

@@ -1,4 +1,6 @@
 /** What the rebalance planner reads and returns. */
+import { eachSteps, finishNow, mapSteps } from "../../core/base/steps.ts";
+import type { Stepwise } from "../../core/base/steps.ts";
 import type { LocatedBroker } from "../metadata/plans/failure_domains.ts";
 
 export interface PartitionName {
@@ -52,24 +54,35 @@ export function copiedBytes(moves: readonly Move[]): number {
 }
 
 /** The moves of the partitions whose replica list differs from their target. */
-export function movesTo(targets: readonly { before: SizedPartition; replicas: readonly number[] }[]): Move[] {
-  return targets.flatMap(({ before: { bytes, partition, replicas: from, topic }, replicas: to }) =>
-    to.every((id, at) => id === from[at]) ? [] : { topic, partition, from, to, bytes },
-  );
+export function* movesTo(targets: Iterable<{ before: SizedPartition; replicas: readonly number[] }>): Stepwise<Move[]> {
+  const moves: Move[] = [];
+  yield* eachSteps(targets, ({ before: { bytes, partition, replicas: from, topic }, replicas: to }) => {
+    if (to.some((id, at) => id !== from[at])) moves.push({ topic, partition, from, to, bytes });
+  });
+  return moves;
 }
 
 export function afterMoves(layout: Layout, moves: readonly Move[]): Layout {
-  const targets = new Map(moves.map((move) => [keyOf(move), move.to]));
-  const partitions = layout.partitions.map((each) => ({
+  return finishNow(afterMovesSteps(layout, moves));
+}
+
+export function* afterMovesSteps(layout: Layout, moves: readonly Move[]): Stepwise<Layout> {
+  const targets = new Map<string, readonly number[]>();
+  yield* eachSteps(moves, (move) => targets.set(keyOf(move), move.to));
+  const partitions = yield* mapSteps(layout.partitions, (each) => ({
     ...each,
     replicas: targets.get(keyOf(each)) ?? each.replicas,
   }));
   return { ...layout, partitions };
 }
 
-export function loadsOf({ brokers, partitions }: Layout): Map<number, BrokerLoad> {
+export function loadsOf(layout: Layout): Map<number, BrokerLoad> {
+  return finishNow(loadsSteps(layout));
+}
+
+export function* loadsSteps({ brokers, partitions }: Layout): Stepwise<Map<number, BrokerLoad>> {
   const loads = new Map(brokers.map(({ id }): [number, BrokerLoad] => [id, { bytes: 0, replicas: 0, leaders: 0 }]));
-  for (const { bytes, replicas } of partitions) {
+  yield* eachSteps(partitions, ({ bytes, replicas }) => {
     for (const id of replicas) {
       const load = loads.get(id);
       if (load === undefined) continue;
@@ -77,6 +90,6 @@ export function loadsOf({ brokers, partitions }: Layout): Map<number, BrokerLoad
       load.replicas++;
       if (id === replicas[0]) load.leaders++;
     }
-  }
+  });
   return loads;
 }

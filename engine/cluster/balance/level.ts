@@ -1,4 +1,8 @@
 /** Evens out one measure of load, such as bytes or leaders, by transfers from heavier to lighter brokers. */
+import { sortSteps } from "../../core/base/sort_steps.ts";
+import { eachSteps, filterSteps } from "../../core/base/steps.ts";
+import type { Stepwise } from "../../core/base/steps.ts";
+import { largestFirst } from "./draft.ts";
 import type { DraftBroker, DraftPartition } from "./draft.ts";
 
 export interface Measure {
@@ -20,40 +24,42 @@ export function meanOf(brokers: readonly DraftBroker[], loadOf: Measure["loadOf"
 }
 
 /** Makes one round of transfers, and returns whether there were any. Each transfer lowers the variance. */
-export function level(brokers: readonly DraftBroker[], measure: Measure): boolean {
+export function* level(brokers: readonly DraftBroker[], measure: Measure): Stepwise<boolean> {
   const { aim, loadOf, tolerance } = measure;
   const mean = meanOf(brokers, loadOf);
   const isOff = (broker: DraftBroker): boolean => Math.abs(loadOf(broker) - mean) > tolerance;
   if (!brokers.some(isOff)) return false;
-  const forPairs = (work: (from: DraftBroker, to: DraftBroker) => boolean): boolean => {
+  function* forPairs(work: (from: DraftBroker, to: DraftBroker) => Stepwise<boolean>): Stepwise<boolean> {
     const lightestFirst = brokers.toSorted((one, other) => loadOf(one) - loadOf(other));
     let hasChanged = false;
-    for (const from of lightestFirst.toReversed())
-      for (const to of lightestFirst) if (work(from, to)) hasChanged = true;
+    for (const from of lightestFirst.toReversed()) {
+      for (const to of lightestFirst) if (yield* work(from, to)) hasChanged = true;
+      yield;
+    }
     return hasChanged;
-  };
+  }
   // Transfers from above the mean to below it waste nothing, so they are exhausted first.
-  const direct = (from: DraftBroker, to: DraftBroker): boolean => {
+  function* direct(from: DraftBroker, to: DraftBroker): Stepwise<boolean> {
     const [excess, deficit] = [loadOf(from) - mean, mean - loadOf(to)];
     const amount = Math.min(excess, deficit);
-    return amount > 0 && Math.max(excess, deficit) > aim && transferAmount(measure, from, to, amount);
-  };
+    return amount > 0 && Math.max(excess, deficit) > aim && (yield* transferAmount(measure, from, to, amount));
+  }
   // Racks or large partitions can put the mean out of reach. Brokers then meet halfway.
-  const halfway = (from: DraftBroker, to: DraftBroker): boolean => {
+  function* halfway(from: DraftBroker, to: DraftBroker): Stepwise<boolean> {
     const gap = loadOf(from) - loadOf(to);
     if (gap <= tolerance || !(isOff(from) || isOff(to))) return false;
-    return transferAmount(measure, from, to, gap / 2) || transferSmallest(measure, from, to);
-  };
-  return forPairs(direct) || forPairs(halfway);
+    return (yield* transferAmount(measure, from, to, gap / 2)) || (yield* transferSmallest(measure, from, to));
+  }
+  return (yield* forPairs(direct)) || (yield* forPairs(halfway));
 }
 
 /** Returns the partitions that can go from one broker to the other, largest first. */
-function candidates(measure: Measure, from: DraftBroker, to: DraftBroker): DraftPartition[] {
-  const found: DraftPartition[] = [];
-  for (const partition of from.partitions) {
-    if (narrowsGap(measure, partition, from, to) && measure.mayTransfer(partition, from, to)) found.push(partition);
-  }
-  return found.sort((one, other) => other.bytes - one.bytes);
+function* candidates(measure: Measure, from: DraftBroker, to: DraftBroker): Stepwise<DraftPartition[]> {
+  const found = yield* filterSteps(
+    from.partitions,
+    (partition) => narrowsGap(measure, partition, from, to) && measure.mayTransfer(partition, from, to),
+  );
+  return yield* sortSteps(found, largestFirst);
 }
 
 function narrowsGap(
@@ -70,8 +76,8 @@ function narrowsGap(
  * Transfers an even sample of the candidates, and then the largest that still fit. Taking only the largest would put
  * the busiest topic on one broker.
  */
-function transferAmount(measure: Measure, from: DraftBroker, to: DraftBroker, amount: number): boolean {
-  const all = candidates(measure, from, to);
+function* transferAmount(measure: Measure, from: DraftBroker, to: DraftBroker, amount: number): Stepwise<boolean> {
+  const all = yield* candidates(measure, from, to);
   const share = amount / all.reduce((sum, partition) => sum + measure.weightOf(partition), 0);
   let [seen, taken] = [0, 0];
   const take = (partition: DraftPartition): void => {
@@ -81,16 +87,16 @@ function transferAmount(measure: Measure, from: DraftBroker, to: DraftBroker, am
     measure.transfer(partition, from, to);
     taken += weight;
   };
-  for (const partition of all) {
+  yield* eachSteps(all, (partition) => {
     seen += measure.weightOf(partition);
     if (taken + measure.weightOf(partition) / 2 <= share * seen) take(partition);
-  }
-  for (const partition of all) if (from.partitions.has(partition)) take(partition);
+  });
+  yield* eachSteps(all, (partition) => from.partitions.has(partition) && take(partition));
   return taken > 0;
 }
 
-function transferSmallest(measure: Measure, from: DraftBroker, to: DraftBroker): boolean {
-  const smallest = candidates(measure, from, to).at(-1);
+function* transferSmallest(measure: Measure, from: DraftBroker, to: DraftBroker): Stepwise<boolean> {
+  const smallest = (yield* candidates(measure, from, to)).at(-1);
   if (smallest !== undefined) measure.transfer(smallest, from, to);
   return smallest !== undefined;
 }

@@ -3,6 +3,8 @@
  *
  *   empty cordoned brokers -> repair rack spread -> level bytes and replica counts -> level preferred leaders
  */
+import { eachSteps, finishNow } from "../../core/base/steps.ts";
+import type { Stepwise } from "../../core/base/steps.ts";
 import { Draft } from "./draft.ts";
 import type { DraftBroker, DraftPartition } from "./draft.ts";
 import type { Layout, Move, SizedPartition } from "./layout.ts";
@@ -26,37 +28,44 @@ const COUNT_TOLERANCE = 0.02;
 const ROUNDS_MAX = 100;
 
 export function planBalance(layout: Layout): BalancePlan {
-  const moves = planColumns(layout, (part) => planBrokers(part).moves);
-  return moves === null ? planBrokers(layout) : { moves, stuck: [] };
+  return finishNow(balanceSteps(layout));
 }
 
-function planBrokers(layout: Layout): BalancePlan {
-  const draft = new Draft(layout);
-  const stuck = evacuate(draft, layout);
-  for (const partition of draft.partitions) while (improveRacks(draft, partition));
+/** `planBalance` for a controller, which has to serve others meanwhile. */
+export function* balanceSteps(layout: Layout): Stepwise<BalancePlan> {
+  const moves = yield* planColumns(layout, planBrokers);
+  return moves === null ? yield* planBrokers(layout) : { moves, stuck: [] };
+}
+
+function* planBrokers(layout: Layout): Stepwise<BalancePlan> {
+  const draft = yield* Draft.of(layout);
+  const stuck = yield* evacuate(draft, layout);
+  yield* eachSteps(draft.partitions, (partition) => {
+    while (improveRacks(draft, partition));
+  });
   const bytes = bytesMeasure(draft);
-  levelAll(draft, [bytes, replicasMeasure(draft, bytes)]);
-  levelAll(draft, [leadersMeasure(draft)]);
-  return { moves: draft.moves(), stuck };
+  yield* levelAll(draft, [bytes, replicasMeasure(draft, bytes)]);
+  yield* levelAll(draft, [leadersMeasure(draft)]);
+  return { moves: yield* draft.moves(), stuck };
 }
 
 /** Moves only the replicas on cordoned brokers. */
 export function planEvacuation(layout: Layout): BalancePlan {
-  const draft = new Draft(layout);
-  const stuck = evacuate(draft, layout);
-  return { moves: draft.moves(), stuck };
+  const draft = finishNow(Draft.of(layout));
+  const stuck = finishNow(evacuate(draft, layout));
+  return { moves: finishNow(draft.moves()), stuck };
 }
 
-function evacuate(draft: Draft, { brokers }: Layout): SizedPartition[] {
+function* evacuate(draft: Draft, { brokers }: Layout): Stepwise<SizedPartition[]> {
   const cordoned = new Set(brokers.filter(({ isCordoned }) => isCordoned).map(({ id }) => id));
   const stuck = new Set<SizedPartition>();
-  for (const partition of draft.partitions) {
+  yield* eachSteps(draft.partitions, (partition) => {
     for (const from of partition.replicas.filter((id) => cordoned.has(id))) {
       const to = bestDestination(draft, partition, from, cordoned);
       if (to === null) stuck.add(partition.before);
       else draft.move(partition, from, to.id);
     }
-  }
+  });
   return [...stuck];
 }
 
@@ -101,8 +110,11 @@ function compareLoad({ bytes }: DraftPartition, one: DraftBroker, other: DraftBr
 }
 
 /** A measure gets a round only when the ones before it have nothing to transfer. */
-function levelAll({ brokers }: Draft, measures: readonly Measure[]): void {
-  for (let round = 0; round < ROUNDS_MAX; round++) if (!measures.some((measure) => level(brokers, measure))) return;
+function* levelAll({ brokers }: Draft, measures: readonly Measure[]): Stepwise {
+  for (let round = 0, hasChanged = true; hasChanged && round < ROUNDS_MAX; round++) {
+    hasChanged = false;
+    for (const measure of measures) hasChanged ||= yield* level(brokers, measure);
+  }
 }
 
 function bytesMeasure(draft: Draft): Measure {

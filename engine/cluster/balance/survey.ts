@@ -1,4 +1,6 @@
 /** Reads a cluster's layout for the planner. */
+import { NO_PAUSES, eachSteps, finishNow, finishWith, mapSteps } from "../../core/base/steps.ts";
+import type { Pauses, Stepwise } from "../../core/base/steps.ts";
 import type { BalanceAdmin, RunningReassignment, StoredReplicas } from "./balance_admin.ts";
 import { keyOf } from "./layout.ts";
 import type { Layout, Move } from "./layout.ts";
@@ -12,7 +14,11 @@ export interface Survey {
 /** Brokers see a reassignment finish after the controller. Their stale replica lists would be too long. */
 const PROPAGATION_MS = 200;
 
-export async function survey(admin: BalanceAdmin, sleep: (ms: number) => Promise<void>): Promise<Survey> {
+export async function survey(
+  admin: BalanceAdmin,
+  sleep: (ms: number) => Promise<void>,
+  pauses: Pauses = NO_PAUSES,
+): Promise<Survey> {
   const earlier = await admin.reassignments();
   await sleep(PROPAGATION_MS);
   const current = await admin.partitions(null);
@@ -23,21 +29,24 @@ export async function survey(admin: BalanceAdmin, sleep: (ms: number) => Promise
   for (const { id, isFenced } of registered) {
     if (!isFenced) stored.set(id, await admin.stored(id, null));
   }
-  const sizes = largestSizes(stored.values());
+  const sizes = await finishWith(pauses, largestSizesSteps(stored.values()));
   // Apache Kafka before 4.0 does not list fenced brokers, but their replicas reveal them.
-  const unlisted = new Set(current.flatMap(({ replicas }) => replicas)).difference(
-    new Set(registered.map(({ id }) => id)),
+  const holders = new Set<number>();
+  await finishWith(
+    pauses,
+    eachSteps(current, ({ replicas }) => replicas.forEach((id) => holders.add(id))),
   );
+  const unlisted = holders.difference(new Set(registered.map(({ id }) => id)));
   const brokers = [
     ...registered.map((each) => ({ ...each, isCordoned: each.isCordoned || stored.get(each.id)?.isCordoned === true })),
     ...Array.from(unlisted, (id) => ({ id, rack: null, isFenced: true, isCordoned: false })),
   ];
-  const partitions = current.map(({ partition, replicas, topic }) => {
+  const sizing = mapSteps(current, ({ partition, replicas, topic }) => {
     const key = keyOf({ topic, partition });
     return { topic, partition, replicas: targets.get(key) ?? replicas, bytes: sizes.get(key) ?? 0 };
   });
   return {
-    layout: { brokers, partitions },
+    layout: { brokers, partitions: await finishWith(pauses, sizing) },
     running: running.map((each) => ({
       topic: each.topic,
       partition: each.partition,
@@ -50,9 +59,13 @@ export async function survey(admin: BalanceAdmin, sleep: (ms: number) => Promise
 
 /** A partition's size is that of its largest replica, because the others may still be catching up. */
 export function largestSizes(brokers: Iterable<StoredReplicas>): Map<string, number> {
+  return finishNow(largestSizesSteps(brokers));
+}
+
+function* largestSizesSteps(brokers: Iterable<StoredReplicas>): Stepwise<Map<string, number>> {
   const largest = new Map<string, number>();
   for (const { sizes } of brokers) {
-    for (const [key, bytes] of sizes) largest.set(key, Math.max(bytes, largest.get(key) ?? 0));
+    yield* eachSteps(sizes, ([key, bytes]) => largest.set(key, Math.max(bytes, largest.get(key) ?? 0)));
   }
   return largest;
 }

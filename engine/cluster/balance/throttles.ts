@@ -96,9 +96,10 @@ export async function throttleBroker(admin: BalanceAdmin, id: number, rate: numb
 
 /** Removes all marked throttles, including those that an interrupted run has left. */
 export async function clearThrottles(admin: BalanceAdmin): Promise<void> {
-  const topics = new Set((await admin.partitions(null)).map(({ topic }) => topic));
+  const topics = (await admin.partitions(null)).filter(({ partition }) => partition === 0).map(({ topic }) => topic);
   const cleared = new Map<string, string>();
-  for (const [topic, list] of await admin.topicConfig(REPLICAS, [...topics])) {
+  for (const [topic, list] of await admin.topicConfig(REPLICAS, topics)) {
+    if (list === "") continue;
     const kept = operatorsEntries(list);
     if (kept.length < new Set(entriesOf(list)).size) cleared.set(topic, kept.join(","));
   }

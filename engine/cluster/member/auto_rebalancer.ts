@@ -1,7 +1,7 @@
 import { copiedBytes } from "../balance/layout.ts";
 import { MOVES_AT_ONCE, Mover, SILENCE_MS_MAX } from "../balance/mover.ts";
 import type { MoveProgress } from "../balance/mover.ts";
-import { planBalance } from "../balance/plan_balance.ts";
+import { balanceSteps } from "../balance/plan_balance.ts";
 import { survey } from "../balance/survey.ts";
 import { foreignMoves } from "../balance/throttles.ts";
 import type { Client } from "../client/client.ts";
@@ -13,10 +13,13 @@ import { configRecord } from "../metadata/configs/topic_configs.ts";
 import { ConfigResourceType } from "../metadata/image.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import { isActive, isCordoned } from "../metadata/plans/placement.ts";
+import { finishWith } from "../../core/base/steps.ts";
+import type { Pauses } from "../../core/base/steps.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { quorumPlace } from "../../core/config/member_config.ts";
 import { KafkaError, UsageError } from "../../core/model/errors.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
+import { Turn } from "../../io/async/turn.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Dialer } from "../../io/tcp_stream.ts";
@@ -111,14 +114,22 @@ export class AutoRebalancer {
     };
     const sleep = (ms: number): Promise<void> => this.#lifetime.sleep(ms).then(() => void controller());
     const clients = new Map<number, Client>();
-    const admin = localBalanceAdmin(controller, image, async (id) => {
+    const turn = new Turn(clock);
+    const pauses: Pauses = {
+      get isOver() {
+        return turn.isOver;
+      },
+      next: () => turn.next().then(() => void controller()),
+    };
+    const connect = async (id: number): Promise<Client> => {
       if (clients.get(id)?.isLost !== false) clients.set(id, await this.#connect(id));
       return clients.get(id)!;
-    });
+    };
+    const admin = localBalanceAdmin(controller, image, connect, pauses);
     try {
-      const { layout, running } = await survey(admin, sleep);
+      const { layout, running } = await survey(admin, sleep, pauses);
       if ((await foreignMoves(admin, running, "controller")).length > 0) return false;
-      const { moves } = planBalance(layout);
+      const { moves } = await finishWith(pauses, balanceSteps(layout));
       const all = [...running, ...moves];
       if (all.length > 0)
         logger.info("an automatic rebalance starts", {

@@ -5,6 +5,7 @@ import type {
   CurrentPartition,
   RunningReassignment,
 } from "../balance/balance_admin.ts";
+import type { Client } from "../client/client.ts";
 import { refuseError } from "../client/coordinators.ts";
 import type { Controller } from "../controller/controller.ts";
 import { planElections, planReassignments } from "../controller/plan_reassignments.ts";
@@ -13,6 +14,8 @@ import type { MetadataImage } from "../metadata/image.ts";
 import { isActive, isCordoned, isReassigning } from "../metadata/plans/placement.ts";
 import { configRecord } from "../metadata/configs/topic_configs.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
+import { eachSteps, finishWith } from "../../core/base/steps.ts";
+import type { Pauses, Stepwise } from "../../core/base/steps.ts";
 import { machineOf } from "../metadata/plans/machines.ts";
 
 const { BROKER, TOPIC } = ConfigResourceType;
@@ -21,13 +24,18 @@ const { BROKER, TOPIC } = ConfigResourceType;
 export function localBalanceAdmin(
   controller: () => Controller,
   image: () => MetadataImage,
-  connect: (brokerId: number) => Promise<BrokerConnection>,
+  connect: (brokerId: number) => Promise<Client>,
+  pauses: Pauses,
 ): BalanceAdmin {
   const write = async (records: (latest: MetadataImage) => MetadataRecord[]): Promise<void> => {
     await controller().change((context) => ({ records: records(context.image), results: [] }));
   };
   return {
-    stored: async (id, wanted) => storedReplicas(await connect(id), wanted),
+    async stored(id, wanted) {
+      const client = await connect(id);
+      const broker: BrokerConnection = { call: (call, value) => client.callInTurns(call, value, pauses) };
+      return storedReplicas(broker, wanted, pauses);
+    },
     brokers: () =>
       Promise.resolve(
         Array.from(image().brokers.values(), (broker) => ({
@@ -38,8 +46,8 @@ export function localBalanceAdmin(
           isFenced: !isActive(broker),
         })),
       ),
-    partitions: (topics) => Promise.resolve(partitionsOf(image(), topics)),
-    reassignments: () => Promise.resolve(reassignmentsOf(image())),
+    partitions: (topics) => finishWith(pauses, partitionsOf(image(), topics)),
+    reassignments: () => finishWith(pauses, reassignmentsOf(image())),
     async reassign(moves) {
       const wanted = moves.map(({ partition, to, topic }) => ({ topic, partitionIndex: partition, replicas: to }));
       const { results } = await controller().change((context) => planReassignments(context, wanted, false));
@@ -49,10 +57,7 @@ export function localBalanceAdmin(
       const wanted = partitions.map(({ partition, topic }) => ({ topic, partitionIndex: partition }));
       await controller().change((context) => planElections(context, wanted, "preferred"));
     },
-    topicConfig(name, topics) {
-      const existing = topics.filter((topic) => image().topic(topic) !== undefined);
-      return Promise.resolve(new Map(existing.map((topic) => [topic, image().configs(TOPIC, topic).get(name) ?? ""])));
-    },
+    topicConfig: (name, topics) => finishWith(pauses, topicConfigOf(image(), name, topics)),
     setTopicConfig: (name, values) =>
       write((latest) =>
         [...values]
@@ -65,19 +70,31 @@ export function localBalanceAdmin(
   };
 }
 
-function partitionsOf(image: MetadataImage, names: readonly string[] | null): CurrentPartition[] {
-  const topics = names === null ? [...image.topics()] : names.flatMap((name) => image.topic(name) ?? []);
-  return topics.flatMap(({ name: topic, partitions }) =>
-    partitions.map(({ isr, leader, replicas }, partition) => ({ topic, partition, replicas, isr, leader })),
-  );
+function* topicConfigOf(image: MetadataImage, name: string, topics: readonly string[]): Stepwise<Map<string, string>> {
+  const values = new Map<string, string>();
+  yield* eachSteps(topics, (topic) => {
+    if (image.topic(topic) !== undefined) values.set(topic, image.configs(TOPIC, topic).get(name) ?? "");
+  });
+  return values;
 }
 
-function reassignmentsOf(image: MetadataImage): RunningReassignment[] {
-  if (image.tally.reassigning === 0) return [];
+function* partitionsOf(image: MetadataImage, names: readonly string[] | null): Stepwise<CurrentPartition[]> {
+  const current: CurrentPartition[] = [];
+  const topics = names === null ? image.topics() : names.flatMap((name) => image.topic(name) ?? []);
+  yield* eachSteps(topics, ({ name: topic, partitions }) => {
+    partitions.forEach(({ isr, leader, replicas }, partition) =>
+      current.push({ topic, partition, replicas, isr, leader }),
+    );
+  });
+  return current;
+}
+
+function* reassignmentsOf(image: MetadataImage): Stepwise<RunningReassignment[]> {
   const running: RunningReassignment[] = [];
-  for (const { name: topic, partitions } of image.topics()) {
+  if (image.tally.reassigning === 0) return running;
+  yield* eachSteps(image.topics(), ({ name: topic, partitions }) => {
     for (const [partition, each] of partitions.entries())
       if (isReassigning(each)) running.push({ ...each, topic, partition });
-  }
+  });
   return running;
 }
