@@ -52,7 +52,6 @@ import type { OffsetCommit } from "./offset_commit.ts";
 import { fetchOffsets } from "./offset_fetch.ts";
 import type { FetchedTopic, OffsetFetch } from "./offset_fetch.ts";
 import type { PartitionShard } from "../runtime/partition_shard.ts";
-import { SharedTurn } from "./shared_turn.ts";
 import { logTooLarge } from "./too_large.ts";
 import { Turn } from "../../../io/async/turn.ts";
 
@@ -119,11 +118,10 @@ export class GroupCoordinator {
 
   constructor(options: GroupCoordinatorOptions) {
     this.#options = options;
-    const deletionTurn = new SharedTurn(options.clock);
     this.#coordinator = new Coordinator<GroupShard>({
       ...options,
       topic: OFFSETS_TOPIC,
-      makeState: (shard) => new GroupShard(shard, options, deletionTurn),
+      makeState: (shard) => new GroupShard(shard, options),
     });
   }
 

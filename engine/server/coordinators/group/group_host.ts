@@ -2,6 +2,7 @@ import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
 import type { StateRecord } from "../runtime/state_machine.ts";
 import type { Group, GroupContext } from "./group.ts";
+import { releaseGroups } from "./release_groups.ts";
 import { SubscriberIndex } from "./subscriber_index.ts";
 
 /** Group state that the coordinator does not persist, mainly member timers. */
@@ -148,7 +149,7 @@ export class GroupHost<G extends Group, T extends TransientState> {
 
   unload(): void {
     this.#isUnloaded = true;
-    for (const transient of this.#transients.values()) transient.stop();
+    releaseGroups(this.#context.clock, [...this.#transients.values()], (transient) => transient.stop());
     this.#transients.clear();
   }
 

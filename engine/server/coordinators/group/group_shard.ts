@@ -1,11 +1,12 @@
 import type { Uuid } from "../../../core/base/uuid.ts";
 import type { Shard, TransactionalProducer } from "../runtime/shard.ts";
+import { ShardClock } from "../runtime/shard_clock.ts";
 import type { RecordContext, StateMachine, StateRecord } from "../runtime/state_machine.ts";
-import { recordRuns } from "../runtime/state_batch.ts";
+import { writeInTurns, writeRuns } from "../runtime/bulk_writes.ts";
+import type { RecordWalk } from "../runtime/bulk_writes.ts";
 import type { Cancel, Clock } from "../../../io/clock.ts";
 import type { Logger } from "../../../io/logger.ts";
 import type { Random } from "../../../io/random.ts";
-import { Turn } from "../../../io/async/turn.ts";
 import type { MetadataImage } from "../../../cluster/metadata/image.ts";
 import type { ImageDelta } from "../../../cluster/metadata/image_delta.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
@@ -23,7 +24,6 @@ import { OffsetStore } from "./offset_store.ts";
 import { ShareGroups } from "./share/share_groups.ts";
 import type { ShareStates } from "./share/share_states.ts";
 import { StreamsGroups } from "./streams/streams_groups.ts";
-import type { SharedTurn } from "./shared_turn.ts";
 import { logTooLarge } from "./too_large.ts";
 import { topicChangesOf } from "./topic_changes.ts";
 
@@ -38,8 +38,6 @@ export interface GroupShardParts {
 
 /** A timer takes no more: beyond it, it would fire at once. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
-/** Offsets between two looks at the clock; to write one that was planned takes longer than to plan it. */
-const PLANNED_PER_LOOK = 64;
 
 /**
  * GroupShard: one partition of `__consumer_offsets` as groups and their offsets.
@@ -65,10 +63,9 @@ export class GroupShard implements StateMachine, GroupContext {
   readonly consumer: ConsumerGroups;
   readonly share: ShareGroups;
   readonly streams: StreamsGroups;
-  readonly clock: Clock;
+  readonly clock: ShardClock;
   readonly random: Random;
   readonly logger: Logger;
-  readonly #deletionTurn: SharedTurn;
   readonly #store: Store;
   readonly #shard: Shard<GroupShard>;
   readonly #cancels = new Set<Cancel>();
@@ -76,16 +73,15 @@ export class GroupShard implements StateMachine, GroupContext {
   /** Behind the last record that was replayed. */
   #endOffset = 0;
 
-  constructor(shard: Shard<GroupShard>, parts: GroupShardParts, deletionTurn: SharedTurn) {
-    this.#deletionTurn = deletionTurn;
+  constructor(shard: Shard<GroupShard>, parts: GroupShardParts) {
     this.#shard = shard;
     this.#store = parts.store;
-    this.clock = parts.clock;
+    this.clock = new ShardClock(parts.clock, shard.turn);
     this.random = parts.random;
     this.logger = parts.logger;
     this.classic = new ClassicGroups(this);
     this.consumer = new ConsumerGroups(this, this.classic);
-    this.share = new ShareGroups(this, parts.shareStates ?? null);
+    this.share = new ShareGroups(this, parts.shareStates ?? null, shard.turn);
     this.streams = new StreamsGroups(this, (topics) =>
       parts.store.createTopics(topics, { validateOnly: false }));
   }
@@ -140,6 +136,7 @@ export class GroupShard implements StateMachine, GroupContext {
 
   unloaded(): void {
     this.#isRunning = false;
+    this.clock.stop();
     for (const cancel of this.#cancels) cancel();
     this.#cancels.clear();
     this.classic.unloaded();
@@ -209,31 +206,14 @@ export class GroupShard implements StateMachine, GroupContext {
    * For many records that need not be durable together: as few batches as their size allows, all appended
    * and replayed when this returns. Resolves when all are durable.
    */
-  async writeRuns(records: readonly StateRecord[]): Promise<void> {
-    await Promise.all([...recordRuns(records)].map((run) => this.#shard.write(run)));
+  writeRuns(records: readonly StateRecord[]): Promise<void> {
+    return writeRuns(this.#shard, records);
   }
 
   // Upkeep
 
-  #onDeletion(tombstones: Iterable<StateRecord | null>): void {
-    this.#inBackground("offsets of deleted topics are still there", this.#writeInSlices(tombstones));
-  }
-
-  /** What is planned in a turn is written in that turn. */
-  async #writeInSlices(tombstones: Iterable<StateRecord | null>): Promise<void> {
-    let run: StateRecord[] = [];
-    const turn = this.#deletionTurn;
-    let looked = 0;
-    for (const tombstone of tombstones) {
-      if (tombstone !== null) run.push(tombstone);
-      if (++looked % PLANNED_PER_LOOK !== 0 || !turn.isOver) continue;
-      const written = this.writeRuns(run);
-      run = [];
-      await written;
-      await turn.next();
-      if (!this.#isRunning) return;
-    }
-    await this.writeRuns(run);
+  #onDeletion(tombstones: RecordWalk): void {
+    this.#inBackground("offsets of deleted topics are still there", writeInTurns(this.#shard, tombstones));
   }
 
   #scheduleExpiry(): void {
@@ -250,7 +230,7 @@ export class GroupShard implements StateMachine, GroupContext {
   async expire(): Promise<void> {
     const retentionMs = this.config().number("offsets.retention.minutes") * 60_000;
     let tombstones: StateRecord[] = [];
-    const turn = new Turn(this.clock);
+    const { turn } = this.#shard;
     for (const groupId of [...this.groups.keys()]) {
       const group = this.groups.get(groupId);
       if (group === undefined) continue;

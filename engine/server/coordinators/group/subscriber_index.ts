@@ -1,8 +1,11 @@
 import { SetMap } from "../../../core/base/set_map.ts";
 
+/** Bounds what a lookup has to index first, as after a load. */
+const CHANGED_MAX = 32;
+
 /**
  * The groups that depend on each topic, so that a topic's change does not visit the other groups. A changed
- * group is indexed at the next lookup, because a rebalance changes it once for each member.
+ * group is indexed later, because a rebalance changes it once for each member.
  */
 export class SubscriberIndex {
   readonly #topicsOf: (groupId: string) => Iterable<string>;
@@ -14,7 +17,9 @@ export class SubscriberIndex {
     this.#topicsOf = topicsOf;
   }
 
+  /** Call it before the group changes. */
   invalidate(groupId: string): void {
+    if (this.#changed.size >= CHANGED_MAX && !this.#changed.has(groupId)) this.#indexChanged();
     this.#changed.add(groupId);
   }
 
@@ -27,10 +32,14 @@ export class SubscriberIndex {
   groupsOf(topics: readonly string[]): Set<string> {
     const groupIds = new Set<string>();
     if (topics.length === 0) return groupIds;
-    for (const groupId of this.#changed) this.#index(groupId);
+    this.#indexChanged();
     if (this.#topicsByGroup.size === 0) return groupIds;
     for (const topic of topics) for (const groupId of this.#groupsByTopic.get(topic)) groupIds.add(groupId);
     return groupIds;
+  }
+
+  #indexChanged(): void {
+    for (const groupId of this.#changed) this.#index(groupId);
   }
 
   #index(groupId: string): void {

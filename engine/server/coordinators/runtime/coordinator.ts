@@ -18,6 +18,7 @@ import type { InternalTopic } from "./internal_topic.ts";
 import { partitionOfKey } from "./key_partition.ts";
 import { PartitionShard } from "./partition_shard.ts";
 import type { Shard } from "./shard.ts";
+import { SharedTurn } from "./shared_turn.ts";
 import type { StateMachine } from "./state_machine.ts";
 
 export interface CoordinatorOptions<S extends StateMachine> {
@@ -84,10 +85,12 @@ export class Coordinator<S extends StateMachine> {
   /** C6. Null: no partitions were added since the start. */
   #keptCount: number | null = null;
   readonly #lifetime: Lifetime;
+  readonly #turn: SharedTurn;
 
   constructor(options: CoordinatorOptions<S>) {
     this.#options = options;
     this.#lifetime = new Lifetime(options.clock);
+    this.#turn = new SharedTurn(options.clock);
     const native = scans();
     this.#crc32c = native.crc32c;
   }
@@ -261,6 +264,7 @@ export class Coordinator<S extends StateMachine> {
     return new PartitionShard<S>({
       partition,
       clock,
+      turn: this.#turn,
       codecs,
       crc32c: this.#crc32c,
       makeState: (shard) => this.#options.makeState(shard),

@@ -1,5 +1,6 @@
 import { assert } from "../../../core/base/assert.ts";
 import { ignore } from "../../../io/async/wait.ts";
+import type { Turn } from "../../../io/async/turn.ts";
 import type { Cancel, Clock } from "../../../io/clock.ts";
 import { WHATEVER_IS_HELD } from "../../../storage/segment/verification.ts";
 import type { Codec } from "../../../core/model/compression.ts";
@@ -17,6 +18,7 @@ import type { TimestampMs } from "../../../core/model/offsets.ts";
 export interface PartitionShardParts<S extends StateMachine> extends BatchTools {
   readonly partition: Partition;
   readonly clock: Clock;
+  readonly turn: Turn;
   makeState(shard: Shard<S>): S;
   /** The codec of batches from now on. */
   codec(): Codec;
@@ -58,6 +60,10 @@ export class PartitionShard<S extends StateMachine> implements Shard<S> {
 
   get expiryMs(): TimestampMs {
     return this.partition.log.expiryMs;
+  }
+
+  get turn(): Turn {
+    return this.#parts.turn;
   }
 
   get index(): number {

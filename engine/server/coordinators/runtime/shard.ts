@@ -1,4 +1,5 @@
 import type { TimestampMs } from "../../../core/model/offsets.ts";
+import type { Turn } from "../../../io/async/turn.ts";
 import type { StateMachine, StateRecord } from "./state_machine.ts";
 
 /** The producer in whose transaction records are written. */
@@ -21,6 +22,9 @@ export interface Shard<S extends StateMachine> {
   /** The time by which its state expires: see Log.expiryMs. */
   readonly expiryMs: TimestampMs;
   readonly state: S;
+  readonly isLoaded: boolean;
+  /** For background work. All shards of a coordinator share it. */
+  readonly turn: Turn;
   /**
    * Appends the records as one atomic batch and replays them before it returns; resolves when they are
    * durable. Without records: resolves when everything written before is durable, which is what an answer

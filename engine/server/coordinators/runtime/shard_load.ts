@@ -19,6 +19,8 @@ import type { StateMachine } from "./state_machine.ts";
 export interface LoadParts {
   readonly partition: Partition;
   readonly clock: Clock;
+  /** For loads that run at the same time. Absent: the load has its own. */
+  readonly turn?: Turn;
   readonly codecs: Codecs;
   readonly crc32c: Crc32c;
   /** Asked after every pause: nobody wants the result any more. */
@@ -77,7 +79,7 @@ class StateLoad {
     this.#parts = parts;
     this.#state = state;
     this.#next = parts.partition.log.logStartOffset;
-    this.#turn = new Turn(parts.clock);
+    this.#turn = parts.turn ?? new Turn(parts.clock);
   }
 
   async run(finish: (report: LoadReport) => void): Promise<void> {

@@ -1,3 +1,5 @@
+import { writeInTurns } from "../runtime/bulk_writes.ts";
+import type { RecordWalk } from "../runtime/bulk_writes.ts";
 import { Coordinator } from "../runtime/coordinator.ts";
 import { SHARE_STATE_TOPIC } from "../runtime/internal_topic.ts";
 import type { Shard } from "../runtime/shard.ts";
@@ -67,7 +69,7 @@ export class ShareCoordinator {
       clock.every(coldMs, () => void this.snapshotCold()),
       store.onImage((_, { deletedTopics }) => {
         if (deletedTopics.size === 0) return;
-        const gone = new Set(deletedTopics.keys());
+        const gone = [...deletedTopics.keys()];
         void this.#writeAll((shard) => shard.planTopicsGone(gone));
       }),
     );
@@ -153,11 +155,10 @@ export class ShareCoordinator {
     await this.#writeAll((shard) => shard.planColdSnapshots());
   }
 
-  async #writeAll(plan: (shard: ShareStateShard) => readonly StateRecord[]): Promise<void> {
+  async #writeAll(plan: (shard: ShareStateShard) => RecordWalk): Promise<void> {
     for (const shard of [...this.#coordinator.loadedShards()]) {
-      const records = plan(shard.state);
       try {
-        if (records.length > 0) await shard.write(records);
+        await writeInTurns(shard, plan(shard.state));
       } catch (error) {
         if (!(error instanceof KafkaError)) throw error;
         const fields = { partition: shard.index, reason: error.message };

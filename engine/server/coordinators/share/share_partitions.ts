@@ -1,3 +1,4 @@
+import { SetMap } from "../../../core/base/set_map.ts";
 import type { Cancel, Clock } from "../../../io/clock.ts";
 import { groupConfig } from "../../../cluster/metadata/configs/group_configs.ts";
 import { resetDurationMs } from "../../../core/config/group_config.ts";
@@ -27,6 +28,7 @@ export interface SharePartitionsOptions {
 export class SharePartitions {
   readonly #options: SharePartitionsOptions;
   readonly #byKey = new Map<string, SharePartition>();
+  readonly #byGroup = new SetMap<string, SharePartition>();
   readonly #cancels: Cancel[];
 
   constructor(options: SharePartitionsOptions) {
@@ -67,6 +69,7 @@ export class SharePartitions {
       rules: this.#rulesFor(key.groupId),
       onGone: () => {
         cancel();
+        this.#byGroup.delete(key.groupId, share);
         if (this.#byKey.get(text) === share) this.#byKey.delete(text);
       },
     });
@@ -78,14 +81,13 @@ export class SharePartitions {
       },
     });
     this.#byKey.set(text, share);
+    this.#byGroup.add(key.groupId, share);
     return share;
   }
 
   /** Nobody of the group is connected any more: what is stored is all that is to be known. */
   forgetGroup(groupId: string): void {
-    for (const share of [...this.#byKey.values()]) {
-      if (share.key.groupId === groupId) share.retire();
-    }
+    for (const share of [...this.#byGroup.get(groupId)]) share.retire();
   }
 
   lockMsOf(groupId: string): number {

@@ -1,4 +1,7 @@
+import { SetMap } from "../../../core/base/set_map.ts";
 import type { Uuid } from "../../../core/base/uuid.ts";
+import { writeInTurns } from "../runtime/bulk_writes.ts";
+import type { RecordWalk } from "../runtime/bulk_writes.ts";
 import type { Shard } from "../runtime/shard.ts";
 import type { RecordContext, StateMachine, StateRecord } from "../runtime/state_machine.ts";
 import type { Clock } from "../../../io/clock.ts";
@@ -66,6 +69,8 @@ export class ShareStateShard implements StateMachine {
   readonly #shard: Shard<ShareStateShard>;
   readonly #settings: ShardSettings;
   readonly #slots = new Map<string, Slot>();
+  /** The keys of `#slots`. */
+  readonly #byTopic = new SetMap<Uuid, string>();
   #lastTombstone = 0;
 
   constructor(shard: Shard<ShareStateShard>, settings: ShardSettings) {
@@ -95,9 +100,11 @@ export class ShareStateShard implements StateMachine {
     if (parsed === null) return;
     const text = shareKeyText(parsed.key);
     const slot = this.#slots.get(text);
+    if (slot === undefined) this.#byTopic.add(parsed.key.topicId, text);
     if (parsed.kind === "snapshot") {
       if (parsed.state === null) {
         this.#slots.delete(text);
+        this.#byTopic.delete(parsed.key.topicId, text);
         this.#lastTombstone = offset;
         return;
       }
@@ -122,8 +129,9 @@ export class ShareStateShard implements StateMachine {
   endTransaction(): void {}
 
   loaded(): void {
-    const gone = [...this.#slots.values()].filter(({ key }) => !this.#isTopic(key.topicId));
-    this.#inBackground(gone.map(({ key }) => stateTombstone(key)));
+    const tombstones = this.#slots.values().map(({ key }) => (this.#isTopic(key.topicId) ? null : stateTombstone(key)));
+    // A failure unloads the shard, which is told where it happens.
+    writeInTurns(this.#shard, tombstones).catch(() => {});
   }
 
   unloaded(): void {}
@@ -191,24 +199,29 @@ export class ShareStateShard implements StateMachine {
    * What does not change would hold its snapshot, and all that stands behind it, in the log for ever: it is
    * written again.
    */
-  planColdSnapshots(): StateRecord[] {
-    const nowMs = this.#settings.clock.wallMs();
-    const slots = [...this.#slots.values()];
+  *planColdSnapshots(): RecordWalk {
     // Nothing has changed since all of them were written again: they stay where they are.
-    const isCold = ({ state, updateCount }: Slot): boolean =>
-      state.createdMs !== state.writtenMs && updateCount === 0;
-    if (slots.every(isCold)) return [];
-    return slots
-      .filter(({ state }) => nowMs - state.writtenMs >= this.#settings.coldSnapshotMs())
-      .map(({ key, state }) =>
-        snapshotRecord(key, { ...state, snapshotEpoch: state.snapshotEpoch + 1, writtenMs: nowMs })
-      );
+    let areAllCold = true;
+    for (const { state, updateCount } of this.#slots.values()) {
+      areAllCold = state.createdMs !== state.writtenMs && updateCount === 0;
+      if (!areAllCold) break;
+      yield null;
+    }
+    if (areAllCold) return;
+    const nowMs = this.#settings.clock.wallMs();
+    const coldMs = this.#settings.coldSnapshotMs();
+    for (const { key, state } of this.#slots.values()) {
+      if (nowMs - state.writtenMs < coldMs) yield null;
+      else yield snapshotRecord(key, { ...state, snapshotEpoch: state.snapshotEpoch + 1, writtenMs: nowMs });
+    }
   }
 
   /** States of topics that were deleted. */
-  planTopicsGone(topicIds: ReadonlySet<Uuid>): StateRecord[] {
-    return [...this.#slots.values()].filter(({ key }) => topicIds.has(key.topicId))
-      .map(({ key }) => stateTombstone(key));
+  *planTopicsGone(topicIds: readonly Uuid[]): RecordWalk {
+    for (const topicId of topicIds) {
+      for (const text of this.#byTopic.get(topicId)) yield stateTombstone(this.#slots.get(text)!.key);
+      yield null;
+    }
   }
 
   #changeRecord({ key, state, updateCount }: Slot, write: ShareWrite, leaderEpoch: number): StateRecord {
@@ -261,11 +274,6 @@ export class ShareStateShard implements StateMachine {
       this.#settings.logger.error("a record of the share state topic is damaged and was left out", fields);
       return null;
     }
-  }
-
-  /** A failure unloads the shard, which is told where it happens. */
-  #inBackground(records: readonly StateRecord[]): void {
-    if (records.length > 0) this.#shard.write(records).catch(() => {});
   }
 }
 

@@ -2,7 +2,7 @@ import { Coordinator } from "../runtime/coordinator.ts";
 import { TRANSACTION_STATE_TOPIC } from "../runtime/internal_topic.ts";
 import type { Cancel, Clock } from "../../../io/clock.ts";
 import type { Logger } from "../../../io/logger.ts";
-import { Turn, endOfTick } from "../../../io/async/turn.ts";
+import { Turn } from "../../../io/async/turn.ts";
 import { ONGOING_ONLY, VerificationGuard } from "../../../storage/segment/verification.ts";
 import { TRANSACTION_VERSION_FEATURE } from "../../../cluster/metadata/record_versions.ts";
 import type { Codecs } from "../../../core/model/compression.ts";
@@ -20,7 +20,6 @@ import { TransactionShard } from "./transaction_shard.ts";
 import type { Entry, ShardTools } from "./transaction_shard.ts";
 import { TransactionState } from "./transaction_state.ts";
 import {
-  isExpired,
   planAddPartitions,
   planEnd,
   planFence,
@@ -70,8 +69,7 @@ type Planner = (known: Transaction | null, lastEpoch: number, situation: Situati
 /** TxnOffsetCommit: adds its partition by itself; knows TRANSACTION_ABORTABLE. */
 const OFFSETS_ADD_SINCE_VERSION = 5;
 const OFFSETS_ABORTABLE_SINCE_VERSION = 4;
-/** Ids forgotten at once, and transactions aborted at once: a few milliseconds of work. */
-const EXPIRED_AT_ONCE = 500;
+/** Transactions aborted at once: a few milliseconds of work. */
 const ABORTED_AT_ONCE = 50;
 /** Ids between two looks at the clock. */
 const LISTED_PER_LOOK = 256;
@@ -332,7 +330,7 @@ export class TransactionCoordinator {
         // This error ends a producer. A deposed coordinator may lack its ID, but can commit no tombstone.
         const isUnknown = entry === undefined && plan.errorCode === ErrorCode.INVALID_PRODUCER_ID_MAPPING;
         await (isUnknown && this.#options.store.peers !== null
-          ? state.forget([transactionalId])
+          ? state.forget(transactionalId)
           : state.settled());
         return { errorCode: plan.errorCode, transaction: entry?.transaction ?? null };
       }
@@ -372,14 +370,13 @@ export class TransactionCoordinator {
     if (this.#aborting.has(state)) return;
     this.#aborting.add(state);
     try {
-      const { clock } = this.#options;
-      const nowMs = clock.wallMs();
-      const all = [...state.transactions.values()];
-      const due = all.filter(({ transaction }) => isTimedOut(transaction, nowMs));
+      const nowMs = this.#options.clock.wallMs();
+      const due = [...state.ongoing.values()].filter((transaction) => isTimedOut(transaction, nowMs));
       for (let at = 0; at < due.length; at += ABORTED_AT_ONCE) {
+        // An abort does its work after an await, so no shard would find the turn over.
+        await state.turn.next();
         const few = due.slice(at, at + ABORTED_AT_ONCE);
-        await Promise.all(few.map(({ transaction }) => this.#abort(transaction)));
-        await endOfTick(clock);
+        await Promise.all(few.map((transaction) => this.#abort(transaction)));
       }
     } finally {
       this.#aborting.delete(state);
@@ -400,25 +397,8 @@ export class TransactionCoordinator {
   }
 
   async #forgetExpired(state: TransactionShard): Promise<void> {
-    const { clock, store: { config } } = this.#options;
-    const expirationMs = config.number("transactional.id.expiration.ms");
-    const isDue = ({ transaction }: Entry): boolean => isExpired(transaction, state.expiryMs, expirationMs);
-    const expired = [...state.transactions.values()].filter(isDue);
-    for (let at = 0; at < expired.length; at += EXPIRED_AT_ONCE) {
-      // Some may have been used since.
-      const some = expired.slice(at, at + EXPIRED_AT_ONCE);
-      const still = some.flatMap(({ transaction: { transactionalId } }) => {
-        const entry = state.transactions.get(transactionalId);
-        return entry !== undefined && isDue(entry) ? [transactionalId] : [];
-      });
-      await this.#forget(state, still);
-      await endOfTick(clock);
-    }
-  }
-
-  async #forget(state: TransactionShard, transactionalIds: readonly string[]): Promise<void> {
     try {
-      await state.forget(transactionalIds);
+      await state.forgetExpired(this.#options.store.config.number("transactional.id.expiration.ms"));
     } catch (error) {
       this.#options.logger.warn(`expired transactional ids stay for now: ${String(error)}`);
     }

@@ -1,10 +1,11 @@
-import type { TimestampMs } from "../../../core/model/offsets.ts";
 import { assert } from "../../../core/base/assert.ts";
 import { Lifetime } from "../../../io/async/lifetime.ts";
+import type { Turn } from "../../../io/async/turn.ts";
 import { ignore } from "../../../io/async/wait.ts";
 import type { Cancel } from "../../../io/clock.ts";
+import { writeInTurns } from "../runtime/bulk_writes.ts";
+import type { RecordWalk } from "../runtime/bulk_writes.ts";
 import type { Shard } from "../runtime/shard.ts";
-import { recordRuns } from "../runtime/state_batch.ts";
 import type { StateMachine, StateRecord } from "../runtime/state_machine.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
@@ -21,7 +22,7 @@ import {
   valueVersionOf,
 } from "./transaction_records.ts";
 import { TransactionState, isPreparing } from "./transaction_state.ts";
-import { complete } from "./transitions.ts";
+import { complete, isExpired } from "./transitions.ts";
 
 export interface ShardTools extends MarkerTools {
   /** transaction.version as the cluster has finalized it. */
@@ -49,6 +50,8 @@ export interface Entry {
  */
 export class TransactionShard implements StateMachine {
   readonly transactions = new Map<string, Entry>();
+  /** The transactions that can time out, by id. */
+  readonly ongoing = new Map<string, Transaction>();
   readonly #shard: Shard<TransactionShard>;
   readonly #tools: ShardTools;
   /** Ids that are being completed, and who waits for that. */
@@ -68,6 +71,8 @@ export class TransactionShard implements StateMachine {
     const parsed = this.#parse(record);
     if (parsed === null) return;
     const { transaction, transactionalId } = parsed;
+    if (transaction?.state === TransactionState.ONGOING) this.ongoing.set(transactionalId, transaction);
+    else this.ongoing.delete(transactionalId);
     if (transaction === null) {
       this.transactions.delete(transactionalId);
       return;
@@ -113,14 +118,23 @@ export class TransactionShard implements StateMachine {
     return durable;
   }
 
-  get expiryMs(): TimestampMs {
-    return this.#shard.expiryMs;
+  get turn(): Turn {
+    return this.#shard.turn;
   }
 
-  /** Forgets ids, in as few batches as their size allows. */
-  async forget(transactionalIds: readonly string[]): Promise<void> {
-    const runs = [...recordRuns(transactionalIds.map(tombstone))];
-    await Promise.all(runs.map((run) => this.#shard.write(run)));
+  forget(transactionalId: string): Promise<void> {
+    return this.#shard.write([tombstone(transactionalId)]);
+  }
+
+  forgetExpired(expirationMs: number): Promise<void> {
+    return writeInTurns(this.#shard, this.#expired(expirationMs));
+  }
+
+  *#expired(expirationMs: number): RecordWalk {
+    const { expiryMs } = this.#shard;
+    for (const { transaction } of this.transactions.values()) {
+      yield isExpired(transaction, expiryMs, expirationMs) ? tombstone(transaction.transactionalId) : null;
+    }
   }
 
   /** Resolves when the id is not being completed any more, or after `waitMsMax`. */

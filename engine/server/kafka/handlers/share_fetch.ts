@@ -14,6 +14,7 @@
  *   say which records are the member's.
  */
 import { ErrorCode } from "../../../core/model/error_code.ts";
+import { endOfTick } from "../../../io/async/turn.ts";
 import type { Cancel } from "../../../io/clock.ts";
 import type { FileRange } from "../../../storage/segment/read_plan.ts";
 import type { SharePartition, Taken } from "../../coordinators/share/share_partition.ts";
@@ -41,11 +42,14 @@ import {
   mayRead,
 } from "../share_requests.ts";
 import type { AcknowledgedPartition } from "../share_requests.ts";
+import { mapInTurns } from "../turns.ts";
 
 type Request = ValueOf<typeof shareFetchRequest>;
 type PartitionAnswer = InputOf<typeof shareFetchResponse>["responses"][number]["partitions"][number];
 
 const RECORD_LIMIT_MODE = 1;
+/** A load does its work after an await, where no turn can measure it. Each costs some tens of microseconds. */
+const LOADS_PER_TURN = 128;
 const NO_LEADER = { leaderId: 0, leaderEpoch: 0 } as const;
 const NO_ACKNOWLEDGEMENTS = Promise.resolve<AcknowledgedPartition[]>([]);
 
@@ -172,14 +176,16 @@ class ShareFetchCall implements Reply {
   async #fetch(session: ShareSession): Promise<void> {
     const { maxBytes, maxRecords, shareSessionEpoch } = this.#request;
     const partitions = rotated([...session.partitions], shareSessionEpoch);
-    this.#fetched = partitions.map((asked) => this.#open(asked));
+    const { clock } = this.#call.services;
+    // What is opened after the connection has ended would stay until the group's next session ends.
+    const wanted = partitions.values().filter(() => !this.#isAbandoned);
+    this.#fetched = await mapInTurns(clock, wanted, (asked) => this.#open(asked));
     for (const { asked, errorCode } of this.#fetched) if (isUnknown(errorCode)) session.forget(asked);
     let ready = await this.#loadFirst();
     if (maxRecords <= 0 || maxBytes <= 0 || this.#fetched.length === 0) return;
     // A new connection must not get around the wait.
     if ((this.#call.services.quotas?.chargeAcquired(this.#call, 0) ?? 0) > 0) return;
     const stopListening = this.#listen();
-    const { clock } = this.#call.services;
     const deadline = clock.monotonicMs() + this.#request.maxWaitMs;
     try {
       while (!this.#isAbandoned) {
@@ -227,12 +233,16 @@ class ShareFetchCall implements Reply {
    * others come with a later look.
    */
   async #loadFirst(): Promise<readonly Fetched[]> {
-    const ready = this.#fetched.filter(isReady);
-    const loads = this.#fetched.filter((one) => !isReady(one)).map(async (fetched) => {
+    const load = async (fetched: Fetched): Promise<Fetched> => {
       fetched.errorCode = await fetched.share!.load();
       this.#onProgress();
       return fetched;
-    });
+    };
+    const loads: Promise<Fetched>[] = [];
+    for (const fetched of this.#fetched.filter((one) => !isReady(one))) {
+      if (loads.push(load(fetched)) % LOADS_PER_TURN === 0) await endOfTick(this.#call.services.clock);
+    }
+    const ready = this.#fetched.filter(isReady);
     if (ready.length > 0 || loads.length === 0) return ready;
     return [await Promise.race(loads)];
   }

@@ -8,6 +8,7 @@ import { STRING_BYTES_MAX } from "../../../../core/wire/wire_limits.ts";
 import type { Group, GroupContext } from "../group.ts";
 import type { GroupRecordKey } from "../group_records.ts";
 import { ClassicGroup } from "./classic_group.ts";
+import { releaseGroups } from "../release_groups.ts";
 import { Deadlines } from "./deadlines.ts";
 import { failedJoin, failedSync } from "./draft.ts";
 import { sessionTimer } from "./event.ts";
@@ -64,7 +65,7 @@ interface Living {
 export class ClassicGroups {
   readonly #context: GroupContext;
   readonly #living = new Map<string, Living>();
-  readonly #waiting = new Map<Ticket, (answer: Answer) => void>();
+  readonly #waiting = new Map<Ticket, { readonly groupId: string; readonly resolve: (answer: Answer) => void }>();
   #nextTicket: Ticket = 1;
   #isWriting = false;
   #isLoaded = false;
@@ -182,7 +183,9 @@ export class ClassicGroups {
 
   unloaded(): void {
     this.#isUnloaded = true;
-    for (const groupId of [...this.#living.keys()]) this.#end(groupId, ErrorCode.NOT_COORDINATOR);
+    const end = (groupId: string): void => this.#end(groupId, ErrorCode.NOT_COORDINATOR);
+    for (const { groupId } of [...this.#waiting.values()]) end(groupId);
+    releaseGroups(this.#context.clock, [...this.#living.keys()], end);
     assert(this.#waiting.size === 0, "a request without an answer", this.#waiting.size);
   }
 
@@ -216,7 +219,7 @@ export class ClassicGroups {
   ): { answer: Promise<A>; written: Promise<ErrorCode> } {
     const ticket = this.#nextTicket++;
     const answer = new Promise<A>((resolve) => {
-      this.#waiting.set(ticket, resolve as (answer: Answer) => void);
+      this.#waiting.set(ticket, { groupId: group.groupId, resolve: resolve as (answer: Answer) => void });
     });
     return { answer, written: this.#run(group, make(ticket)) };
   }
@@ -253,7 +256,7 @@ export class ClassicGroups {
   }
 
   #answer(ticket: Ticket, answer: Answer): void {
-    const resolve = this.#waiting.get(ticket);
+    const resolve = this.#waiting.get(ticket)?.resolve;
     assert(resolve !== undefined, "a ticket answered twice", ticket);
     this.#waiting.delete(ticket);
     resolve(answer);

@@ -1,5 +1,6 @@
 import type { Uuid } from "../../../../core/base/uuid.ts";
 import { endOfTick } from "../../../../io/async/turn.ts";
+import type { Turn } from "../../../../io/async/turn.ts";
 import { groupConfig } from "../../../../cluster/metadata/configs/group_configs.ts";
 import type { MetadataImage } from "../../../../cluster/metadata/image.ts";
 import type { ImageDelta } from "../../../../cluster/metadata/image_delta.ts";
@@ -19,7 +20,7 @@ import type { ShareMember } from "./share_member.ts";
 import type { NamedPartitions, PartitionStates } from "./share_records.ts";
 import { statesRecord } from "./share_records.ts";
 import { applyShareRecord } from "./share_replay.ts";
-import { difference, keysOf, mentions, union, withoutTopics } from "./share_states.ts";
+import { difference, keysOf, mentions, namesIn, union, withoutTopics } from "./share_states.ts";
 import type { NamedTopics, ShareStates, StateKey, StateRefusal } from "./share_states.ts";
 import { topicChangesOf } from "../topic_changes.ts";
 
@@ -52,6 +53,7 @@ const NOT_BEGUN: StateRefusal = {
 export class ShareGroups {
   readonly #context: GroupContext;
   readonly #states: ShareStates | null;
+  readonly #turn: Turn;
   readonly #host: GroupHost<ShareGroup, Upkeep>;
   /** Groups whose topics or states may have changed since their epoch was decided on. */
   readonly #stale = new Set<string>();
@@ -59,7 +61,8 @@ export class ShareGroups {
   readonly #beginning = new Set<string>();
 
   /** `states` null: share groups are not served. */
-  constructor(context: GroupContext, states: ShareStates | null) {
+  constructor(context: GroupContext, states: ShareStates | null, turn: Turn) {
+    this.#turn = turn;
     this.#context = context;
     this.#states = states;
     const newTransient = (groupId: string) =>
@@ -67,7 +70,7 @@ export class ShareGroups {
     this.#host = new GroupHost(context, {
       name: "Share",
       groupClass: ShareGroup,
-      topicsOf: (group) => group.nameCounts.keys(),
+      topicsOf: ({ nameCounts, states }) => new Set([...nameCounts.keys(), ...namesIn(states)]),
       newTransient,
     });
   }
@@ -296,10 +299,18 @@ export class ShareGroups {
   }
 
   #onImage(image: MetadataImage, delta: ImageDelta): void {
-    const { deletedTopics } = delta;
-    for (const groupId of this.#host.subscribersOf(topicChangesOf(image, delta).affected)) this.#stale.add(groupId);
-    if (deletedTopics.size === 0) return;
-    for (const group of this.#host.all()) this.#forgetTopics(group, deletedTopics);
+    const { affected, deleted } = topicChangesOf(image, delta);
+    for (const groupId of this.#host.subscribersOf(affected)) this.#stale.add(groupId);
+    void this.#forgetInTurns(this.#host.subscribersOf([...deleted.keys()]), delta.deletedTopics);
+  }
+
+  async #forgetInTurns(groupIds: Iterable<string>, gone: ReadonlyMap<Uuid, unknown>): Promise<void> {
+    for (const groupId of groupIds) {
+      if (this.#turn.isOver) await this.#turn.next();
+      if (this.#host.isUnloaded) return;
+      const group = this.find(groupId);
+      if (group !== null) this.#forgetTopics(group, gone);
+    }
   }
 
   /** Topics that were deleted: the share coordinator deletes their states. */

@@ -73,6 +73,10 @@ export function mentions(states: PartitionStates, gone: { has(topicId: Uuid): bo
   );
 }
 
+export function namesIn({ deleting, initialized, initializing }: PartitionStates): string[] {
+  return [...[...initializing.values(), ...initialized.values()].map(({ name }) => name), ...deleting.values()];
+}
+
 export function keysOf(groupId: string, topics: NamedTopics): StateKey[] {
   return [...topics].flatMap(([topicId, { partitions }]) =>
     [...partitions].map((partition) => ({ groupId, topicId, partition }))

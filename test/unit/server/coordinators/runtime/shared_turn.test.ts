@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { endOfTick } from "../../../../../engine/io/async/turn.ts";
-import { SharedTurn } from "../../../../../engine/server/coordinators/group/shared_turn.ts";
+import { SharedTurn } from "../../../../../engine/server/coordinators/runtime/shared_turn.ts";
 import { ManualClock } from "../../../../support/manual_clock.ts";
 import { SystemClock } from "../../../../../engine/io/clock.ts";
 
