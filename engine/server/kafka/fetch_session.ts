@@ -1,4 +1,6 @@
 import { assert } from "../../core/base/assert.ts";
+import { eachSteps, finishNow } from "../../core/base/steps.ts";
+import type { Stepwise } from "../../core/base/steps.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Random } from "../../io/random.ts";
@@ -8,8 +10,9 @@ import type { MonotonicMs } from "../../core/model/offsets.ts";
 import type { FetchSource } from "../../storage/partition/leadership.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
 import {
-  FETCH_SESSION_IDLE_MS, FETCH_SESSION_PARTITIONS_MAX, FETCH_SESSION_STRAYS_MAX,
+  FETCHED_AT_ONCE_PARTITIONS_MAX, FETCH_SESSION_IDLE_MS, FETCH_SESSION_PARTITIONS_MAX, FETCH_SESSION_STRAYS_MAX,
 } from "../net/broker_limits.ts";
+import { finishInTurns } from "./turns.ts";
 
 /** Session id and epochs of a request (KIP-227). */
 export const NO_SESSION = 0;
@@ -193,12 +196,12 @@ export class FetchSession {
   }
 
   /** Nobody asks for it any more. A fetch that is parked hears of all that rests, and watches it itself. */
-  close(): void {
+  close(): Stepwise {
     this.#isClosed = true;
-    for (const fetched of this.#order) {
+    return eachSteps(this.#order, (fetched) => {
       fetched.session = null;
       if (fetched.restsOn !== null) this.#rouse(fetched, fetched.restsOn);
-    }
+    });
   }
 
   #wake(fetched: FetchPartition): void {
@@ -320,13 +323,12 @@ export class FetchSessionCache {
       return failed(ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR);
     }
     if (session.epoch !== sessionEpoch) return failed(ErrorCode.INVALID_FETCH_SESSION_EPOCH);
-    this.#update(session, request, isReadable);
-    if (session.isOfFollower) this.#displaceConsumers(0, 0);
-    if (this.#partitionCount > FETCH_SESSION_PARTITIONS_MAX || session.isStray) {
-      // The client begins anew, and names everything each time.
-      this.#remove(session.id);
-      return failed(ErrorCode.FETCH_SESSION_ID_NOT_FOUND);
+    if (draft !== session) {
+      for (const topic of request.forgottenTopicsData) this.#forget(session, topic);
+      for (const topic of request.topics) this.#put(session, topic, isReadable);
     }
+    this.#use(session);
+    if (!this.#keepWithinLimits(session)) return failed(ErrorCode.FETCH_SESSION_ID_NOT_FOUND);
     if (session.size === 0) {
       this.#remove(session.id);
       return contextOf(NO_SESSION, false, [], null);
@@ -334,14 +336,26 @@ export class FetchSessionCache {
     return contextOf(session.id, true, session.awake, session);
   }
 
-  /** The long part of opening a session, in steps. Until `open` takes it, the draft counts for nothing here. */
+  /**
+   * The long part of `open`, in steps. A new session counts for nothing here until `open` takes it. One that exists is
+   * changed in place, which is safe if the request gets no further: its client then opens another.
+   */
   *draft(
     request: FetchSessionRequest,
     usesTopicIds: boolean,
     isOfFollower: boolean,
     isReadable: IsReadable,
   ): Generator<void, FetchSession | undefined, undefined> {
-    if (request.sessionEpoch !== INITIAL_EPOCH) return undefined;
+    if (request.sessionEpoch !== INITIAL_EPOCH) {
+      const known = this.#sessions.get(request.sessionId);
+      if (known?.epoch !== request.sessionEpoch || known.usesTopicIds !== usesTopicIds) return undefined;
+      for (const steps = this.#change(known, request, isReadable); steps.next().done !== true;) {
+        if (!this.#keepWithinLimits(known)) return undefined;
+        yield;
+        if (this.#sessions.get(known.id) !== known || known.epoch !== request.sessionEpoch) return undefined;
+      }
+      return known;
+    }
     const session = new FetchSession(this.#freeId(), usesTopicIds, this.#clock.monotonicMs(), isOfFollower);
     for (const topic of request.topics) {
       session.put(topic, isReadable);
@@ -357,13 +371,34 @@ export class FetchSessionCache {
     return id;
   }
 
-  #update(session: FetchSession, request: FetchSessionRequest, isReadable: IsReadable): void {
-    const sizeBefore = session.size;
-    for (const topic of request.forgottenTopicsData) session.forget(topic);
-    for (const topic of request.topics) session.put(topic, isReadable);
+  /** Returns false if the session had to go. Its client begins anew, and names everything each time. */
+  #keepWithinLimits(session: FetchSession): boolean {
+    if (session.isOfFollower && this.#partitionCount > FETCH_SESSION_PARTITIONS_MAX) this.#displaceConsumers(0, 0);
+    if (this.#partitionCount <= FETCH_SESSION_PARTITIONS_MAX && !session.isStray) return true;
+    this.#remove(session.id);
+    return false;
+  }
+
+  *#change(session: FetchSession, request: FetchSessionRequest, isReadable: IsReadable): Stepwise {
+    for (const topic of request.forgottenTopicsData) yield this.#forget(session, topic);
+    for (const topic of request.topics) yield this.#put(session, topic, isReadable);
+  }
+
+  #forget(session: FetchSession, topic: ForgottenTopic): void {
+    this.#partitionCount -= session.size;
+    session.forget(topic);
+    this.#partitionCount += session.size;
+  }
+
+  #put(session: FetchSession, topic: AskedTopic, isReadable: IsReadable): void {
+    this.#partitionCount -= session.size;
+    session.put(topic, isReadable);
+    this.#partitionCount += session.size;
+  }
+
+  #use(session: FetchSession): void {
     session.nextEpoch();
     session.usedAt = this.#clock.monotonicMs();
-    this.#partitionCount += session.size - sizeBefore;
     this.#sessions.delete(session.id);
     this.#sessions.set(session.id, session);
   }
@@ -421,7 +456,8 @@ export class FetchSessionCache {
     if (session === undefined) return;
     this.#sessions.delete(id);
     this.#partitionCount -= session.size;
-    session.close();
+    if (session.size <= FETCHED_AT_ONCE_PARTITIONS_MAX) finishNow(session.close());
+    else void finishInTurns(this.#clock, session.close());
   }
 
   /** The broker stops: nothing of it is to hang on partitions that go on. */

@@ -18,8 +18,7 @@
  *   waits for them, for at least remote.fetch.max.wait.ms.
  * - Sessions (KIP-227) from version 7: an incremental answer leaves out partitions without news. Topic
  *   ids instead of names from version 13.
- * - Thousands of partitions are decoded and encoded in turns, and those of a session are also planned in turns.
- *   A fetch that opens such a session is not parked.
+ * - Thousands of partitions are decoded, planned and encoded in turns. A fetch that opens such a session is not parked.
  * - read_committed ends at the last stable offset and names aborted transactions.
  * - A leader epoch that is not this broker's is FENCED_LEADER_EPOCH or UNKNOWN_LEADER_EPOCH (KIP-320).
  * - From version 11 on a consumer may read from a follower, too. Where `replica.selector.class` says so, a
@@ -55,6 +54,7 @@ import {
   PRESSED_FETCH_PARTITIONS_MAX,
   TURN_MS_MAX,
 } from "../../net/broker_limits.ts";
+import { FetchWatch } from "../fetch_watch.ts";
 import { GatheredRecords } from "../gathered_records.ts";
 import { replicaInRack } from "../nearest_replica.ts";
 import { ACT_IN_CLUSTER, READ_TOPIC } from "../../security/needs.ts";
@@ -195,6 +195,9 @@ class FetchCall implements Reply {
   #cancel: Cancel | null = null;
   /** What is named here; null once all of it was looked up. */
   #named: Iterator<FetchPartition> | null;
+  readonly #sessionlessCount: number;
+  /** While a fetch without a session is planned in turns, or parked on such a plan. */
+  #watch: FetchWatch | null = null;
   #isHurried = false;
   /** Where the last look would have had to wait for the disk. */
   #cold: PendingRead[] = [];
@@ -225,6 +228,8 @@ class FetchCall implements Reply {
     this.#minBytes = Math.max(0, Math.min(request.minBytes, this.#maxBytes));
     this.#maxWaitMs = request.maxWaitMs;
     const namedCount = request.topics.reduce((sum, { partitions }) => sum + partitions.length, 0);
+    const { errorCode, session } = this.#context;
+    this.#sessionlessCount = session === null && errorCode === ErrorCode.NONE ? namedCount : 0;
     this.#named = namedCount > OPENED_AT_ONCE ? this.#context.partitions[Symbol.iterator]() : null;
   }
 
@@ -267,16 +272,17 @@ class FetchCall implements Reply {
   }
 
   #start(): void {
-    if (this.#hasManyAwake) this.#planInTurns((isDue) => this.#onPlannedInTurns(isDue));
-    else this.#startAtOnce();
+    if (!this.#hasManyAwake) return this.#startAtOnce();
+    if (this.#context.session === null) this.#watch = new FetchWatch();
+    this.#planInTurns((isDue) => this.#onPlannedInTurns(isDue));
   }
 
   get #hasManyAwake(): boolean {
-    return (this.#context.session?.awakeCount ?? 0) > FETCHED_AT_ONCE_PARTITIONS_MAX;
+    return (this.#context.session?.awakeCount ?? this.#sessionlessCount) > FETCHED_AT_ONCE_PARTITIONS_MAX;
   }
 
   #planInTurns(onPlanned: (isDue: boolean) => void): void {
-    let isDue = false;
+    let [isDue, hasSome] = [false, false];
     const goOn = this.#unlessAbandoned(() => onPlanned(isDue));
     const { isIncremental, partitions } = this.#context;
     const [budget, planned] = [this.#newBudget(), [] as Planned[]];
@@ -285,16 +291,35 @@ class FetchCall implements Reply {
       // A later request may have forgotten some.
       isDue = this.#plan(isIncremental ? chunk.filter(({ session }) => session !== null) : chunk, budget) || isDue;
       planned.push(...this.#planned);
+      // With records or an error in hand, it is not parked for a download either.
+      hasSome ||= this.#planned.some(hasOutcome);
+      if (!isDue || !hasSome) this.#watchPlanned();
     })
       .then(() => {
         this.#planned = planned;
         goOn();
+        if (!this.#isParked) this.#stopWatching();
       })
-      .catch((error: unknown) => failCall(this.#call, error));
+      .catch((error: unknown) => {
+        this.#stopWatching();
+        failCall(this.#call, error);
+      });
   }
 
-  /** A plan from earlier turns can be sent, but not parked on: its partitions may have moved since. */
+  #watchPlanned(): void {
+    for (const { fetched, partition, plan } of this.#planned) {
+      if (plan !== null) this.#watch?.add(fetched, partition!, plan.byteCount > 0);
+    }
+  }
+
+  #stopWatching(): void {
+    if (this.#watch !== null) void finishInTurns(this.#call.services.clock, this.#watch.stop());
+    this.#watch = null;
+  }
+
+  /** A plan from earlier turns can be sent, but parked on only with a watch: its partitions may have moved since. */
   #onPlannedInTurns(isDue: boolean): void {
+    if (this.#watch !== null) return this.#answerOrWait(isDue);
     if (this.#cold.length > 0) return this.#warm();
     if (isDue && !(this.#isDownloading && this.#hasNothingToSay)) return this.#finish();
     // Most of them rest by now, so planning again costs little.
@@ -305,8 +330,11 @@ class FetchCall implements Reply {
   }
 
   #startAtOnce(): void {
+    this.#answerOrWait(this.#context.errorCode !== ErrorCode.NONE || this.#plan());
+  }
+
+  #answerOrWait(isDue: boolean): void {
     const mayWait = this.#maxWaitMs > 0 && !this.#isHurried;
-    const isDue = this.#context.errorCode !== ErrorCode.NONE || this.#plan();
     if (this.#cold.length > 0) this.#warm();
     else if (this.#isDownloading && this.#hasNothingToSay) this.#parkForDownload();
     else if (isDue || !mayWait) this.#finish();
@@ -329,6 +357,7 @@ class FetchCall implements Reply {
 
   #unpark(): void {
     this.#cancel?.();
+    this.#stopWatching();
     this.#call.services.parkedPartitions -= this.#parkedCount;
     this.#parkedCount = 0;
   }
@@ -368,12 +397,12 @@ class FetchCall implements Reply {
     this.#call.onHurry = () => this.#finishAnew(false);
     this.#call.onAbandoned = () => this.#unpark();
     this.#cancel = parkFetch(this.#call.services.clock, {
-      partitions: this.#planned.map(({ fetched, partition, plan }) => ({
+      partitions: (this.#watch === null ? this.#planned : []).map(({ fetched, partition, plan }) => ({
         partition: partition!,
         counted: plan!.byteCount,
         available: () => this.#available(fetched),
       })),
-      joining: (add) => this.#context.session?.onWake((fetched, partition) => {
+      joining: (add) => (this.#watch ?? this.#context.session)?.onWake((fetched, partition) => {
         add({ partition, counted: 0, available: () => this.#available(fetched) });
       }) ?? nothing,
       minBytes: this.#minBytes,

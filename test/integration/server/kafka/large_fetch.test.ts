@@ -1,13 +1,16 @@
 /** A fetch session with more partitions than are planned and encoded at once. */
-import { afterAll, beforeAll, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import type { Client } from "../../../../engine/cluster/client/client.ts";
 import { produceRequest, produceResponse } from "../../../../engine/core/wire/api/00_produce.ts";
 import { fetchRequest, fetchResponse } from "../../../../engine/core/wire/api/01_fetch.ts";
 import type { ValueOf } from "../../../../engine/core/wire/schema.ts";
+import { FetchSession } from "../../../../engine/server/kafka/fetch_session.ts";
+import { Partition } from "../../../../engine/storage/partition/partition.ts";
 import { batchOf, startTestBroker, until } from "../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../support/broker/harness.ts";
 import { BusyClock } from "../../../support/busy_clock.ts";
 import { createTopic, deleteTopic } from "../../../support/group/wire_groups.ts";
+import { mostInOneTick } from "../../../support/ticks.ts";
 
 const INDEXES = Array.from({ length: 4_200 }, (_, index) => index);
 const FOREVER_MS = 3_600_000;
@@ -20,7 +23,7 @@ let broker: TestBroker;
 let [consumer, producer]: Client[] = [];
 
 beforeAll(async () => {
-  broker = await startTestBroker({ clock });
+  broker = await startTestBroker({ clock, properties: { "connections.max.idle.ms": "86400000" } });
   [consumer, producer] = [await broker.connect(), await broker.connect()];
   await createTopic(producer, "t", INDEXES.length);
 });
@@ -67,6 +70,73 @@ test("a small fetch does not overtake a large one on the way to their session", 
     expect(responses.map(({ errorCode }) => errorCode)).toEqual([0, 0]);
   }, 1);
   expect(turns).toBeGreaterThan(5);
+});
+
+test("a session is changed and closed in turns", async () => {
+  const calls = { request: fetchRequest, response: fetchResponse };
+  const topics = INDEXES.map((partition) => ({
+    topic: "t",
+    partitions: [{ partition, fetchOffset: 0, partitionMaxBytes: 1 }],
+  }));
+  const request = { maxWaitMs: 0, minBytes: 1, topics };
+  const { sessionId } = await consumer!.call(calls, { ...request, sessionId: 0, sessionEpoch: 0 }, 12);
+  using put = spyOn(FetchSession.prototype, "put");
+  const change = (): Promise<unknown> => consumer!.call(calls, { ...request, sessionId, sessionEpoch: 1 }, 12);
+  expect(
+    await mostInOneTick(
+      () => put.mock.calls.length,
+      () => clock.turnsOf(change, 0.1),
+    ),
+  ).toBeLessThan(1_000);
+  expect(put).toHaveBeenCalledTimes(INDEXES.length);
+
+  const partitions = [...(put.mock.contexts[0] as FetchSession).partitions];
+  const resting = (): number => partitions.filter(({ restsOn }) => restsOn !== null).length;
+  expect(resting()).toBe(INDEXES.length);
+  const close = async (): Promise<void> => {
+    await fetch([sessionId, -1], []);
+    await until(() => resting() === 0, "no partition is watched");
+  };
+  expect(await mostInOneTick(resting, () => clock.turnsOf(close, 3))).toBeLessThan(1_000);
+});
+
+test("without a session it is planned in turns and parked, and misses no record that arrives meanwhile", async () => {
+  await createTopic(producer!, "wide", INDEXES.length);
+  const ask = (ends: Record<number, number>): Promise<Fetched> => {
+    const partitions = INDEXES.map((partition) => ({
+      partition,
+      fetchOffset: ends[partition] ?? 0,
+      partitionMaxBytes: 1 << 20,
+    }));
+    const request = { maxWaitMs: FOREVER_MS, minBytes: 1, sessionEpoch: -1, topics: [{ topic: "wide", partitions }] };
+    return consumer!.call({ request: fetchRequest, response: fetchResponse }, request, 12);
+  };
+  const append = (index: number): unknown =>
+    broker.store.partitions.find("wide", index)!.append([BATCH.slice()], "client");
+  using planned = spyOn(Partition.prototype, "planReplicaRead");
+  const wake = async (): Promise<void> => {
+    const parked = ask({});
+    await until(() => broker.broker.parkedPartitions === INDEXES.length, "the fetch waits");
+    append(4_000);
+    expect(withRecords(await parked)).toEqual([4_000]);
+  };
+  expect(
+    await mostInOneTick(
+      () => planned.mock.calls.length,
+      () => clock.turnsOf(wake, 1),
+    ),
+  ).toBeLessThan(2_000);
+
+  planned.mockClear();
+  const overtake = async (): Promise<void> => {
+    const parked = ask({ 4_000: 1 });
+    while (planned.mock.calls.length === 0) await new Promise(setImmediate);
+    append(0);
+    await broker.store.partitions.find("wide", 0)!.log.flush();
+    expect(withRecords(await parked)).toEqual([0]);
+  };
+  await clock.turnsOf(overtake, 1);
+  expect(broker.broker.parkedPartitions).toBe(0);
 });
 
 test("it yields, keeps to maxBytes, parks, and wakes for one partition or for all", async () => {
