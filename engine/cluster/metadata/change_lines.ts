@@ -5,6 +5,7 @@ import { isSensitive } from "../../core/config/config_definition.ts";
 import { formatHostAndPort } from "../../core/config/listener.ts";
 import { changedPartitions, isUncleanElection, missingIn } from "./changed_partitions.ts";
 import type { ChangedPartition } from "./changed_partitions.ts";
+import { changedNames } from "./configs/changed_names.ts";
 import { ConfigResourceType } from "./image.ts";
 import type { MetadataImage } from "./image.ts";
 import type { ImageDelta } from "./image_delta.ts";
@@ -80,13 +81,13 @@ function* ofConfigs(image: MetadataImage, { base, changedConfigs }: ImageDelta):
     const comesOrGoes = image.topic(resource.name)?.id !== base.topic(resource.name)?.id;
     if (resource.type === ConfigResourceType.TOPIC && comesOrGoes) continue;
     const of = { [nameIn(ConfigResourceType, resource.type).toLowerCase()]: resource.name || "(all)" };
-    for (const name of new Set([...(before?.values.keys() ?? []), ...(now?.values.keys() ?? [])])) {
+    for (const name of changedNames(before?.values, now?.values)) {
       const [from, to] = [before?.values.get(name), now?.values.get(name)];
       const isSecret = resource.type === ConfigResourceType.BROKER && isSensitive(findBrokerConfig(name));
       // A key may have been pasted into any setting.
       const shown = (value?: string) =>
         value === undefined ? "(default)" : isSecret || value.includes("PRIVATE KEY") ? "(hidden)" : value;
-      if (from !== to) yield ["info", "config changed", { ...of, name, from: shown(from), to: shown(to) }];
+      yield ["info", "config changed", { ...of, name, from: shown(from), to: shown(to) }];
     }
   }
 }

@@ -9,7 +9,7 @@ import type { MetadataImage, PartitionImage, TopicImage } from "../metadata/imag
 import { ConfigResourceType, configKey } from "../metadata/image.ts";
 import type { ImageDelta } from "../metadata/image_delta.ts";
 import { isTiered, tieredReason } from "../metadata/configs/tiered_topics.ts";
-import { ownTopicConfigs, reconfiguredTopics } from "../metadata/configs/topic_configs.ts";
+import { clusterWideConfigs, ownTopicConfigs, reconfiguredTopics } from "../metadata/configs/topic_configs.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { DataDirectoryError, DiskFault } from "../../core/model/errors.ts";
 import { stateKeptIn, withoutHarmfulConfigs } from "../../core/config/internal_topic_config.ts";
@@ -492,7 +492,7 @@ export class ServedTopics {
 
 /** The broker's configs with the dynamic ones that the metadata holds. */
 export function withDynamicConfigs(config: BrokerConfig, image: MetadataImage): BrokerConfig {
-  const forAll = image.configs(ConfigResourceType.BROKER, "");
+  const forAll = clusterWideConfigs(image);
   const own = image.configs(ConfigResourceType.BROKER, String(config.nodeId));
   return forAll.size === 0 && own.size === 0 ? config : config.withDynamic(forAll, own);
 }

@@ -6,6 +6,7 @@ import type { MetadataImage, TopicImage } from "../image.ts";
 import { ConfigResourceType, configKey } from "../image.ts";
 import type { ImageDelta } from "../image_delta.ts";
 import type { MetadataRecord } from "../records.ts";
+import { changedNames } from "./changed_names.ts";
 
 /**
  * Topic configs that Kafka does not know. They are recorded as configs of all brokers, under the topic's id:
@@ -35,8 +36,8 @@ export function reconfiguredTopics(image: MetadataImage, { base, changedConfigs 
   if (changedConfigs.has(configKey(ConfigResourceType.BROKER, ALL_BROKERS))) {
     const before = base.configs(ConfigResourceType.BROKER, ALL_BROKERS);
     const now = image.configs(ConfigResourceType.BROKER, ALL_BROKERS);
-    for (const name of [...before.keys(), ...now.keys()]) {
-      const id = before.get(name) === now.get(name) ? null : topicIdIn(name);
+    for (const name of changedNames(before, now)) {
+      const id = topicIdIn(name);
       if (id !== null) topics.add(image.topicById(id));
     }
   }
@@ -83,6 +84,20 @@ export function orphanedConfigRecords(image: MetadataImage): MetadataRecord[] {
 /** True for the broker configs that are really a topic's: nobody sets them by hand. */
 export function isOfOneTopic(name: string): boolean {
   return topicIdIn(name) !== null;
+}
+
+const CLUSTER_WIDE = new WeakMap<ReadonlyMap<string, string>, ReadonlyMap<string, string>>();
+
+/** The configs of all brokers, without those that are really a topic's: a BrokerConfig reads its values many times. */
+export function clusterWideConfigs(image: MetadataImage): ReadonlyMap<string, string> {
+  const recorded = image.configs(ConfigResourceType.BROKER, ALL_BROKERS);
+  if (!hasConfigsOfTopics(recorded)) return recorded;
+  if (!CLUSTER_WIDE.has(recorded)) {
+    const values = new Map<string, string>();
+    for (const name of recorded.keys()) if (!isOfOneTopic(name)) values.set(name, recorded.get(name)!);
+    CLUSTER_WIDE.set(recorded, values);
+  }
+  return CLUSTER_WIDE.get(recorded)!;
 }
 
 export function configRecord(
