@@ -1,3 +1,5 @@
+import { eachSteps, filterSteps, finishNow, mapSteps } from "../../core/base/steps.ts";
+import type { Stepwise } from "../../core/base/steps.ts";
 import type { Acl } from "../../core/model/acl.ts";
 import { CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD } from "../../core/model/acl.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
@@ -27,17 +29,31 @@ export interface AclDeletion extends Outcome {
 /** The limit per request, as in Kafka's controller. */
 export const ACL_CHANGES_MAX = 10_000;
 
-/** CreateAcls (30). Each ACL has its own result. An existing ACL succeeds without being written again. */
 export function planAclCreation(
-  { image, newId }: PlanContext,
+  context: PlanContext,
   creations: readonly Acl[],
   lookup: AclLookup = new AclLookup(),
 ): Plan<Outcome> {
-  const similar = new Set(creations.map((acl) => lookup.candidates(image, acl.resourceName, acl.principal)));
+  return finishNow(aclCreationSteps(context, creations, lookup));
+}
+
+/** CreateAcls (30). Each ACL has its own result. An existing ACL succeeds without being written again. */
+export function* aclCreationSteps(
+  { image, newId }: PlanContext,
+  creations: readonly Acl[],
+  lookup: AclLookup,
+): Stepwise<Plan<Outcome>> {
+  yield* lookup.followInSteps(image);
+  const seen = new Set<Iterable<StoredAcl>>();
   const known = new Set<string>();
-  for (const acls of similar) for (const acl of acls) known.add(aclText(acl));
+  for (const { principal, resourceName } of creations) {
+    const similar = lookup.candidates(image, resourceName, principal);
+    // Between two steps, another request may take the lookup to another image.
+    if (seen.size < seen.add(similar).size) yield* eachSteps([...similar], (acl) => known.add(aclText(acl)));
+    yield;
+  }
   const records: MetadataRecord[] = [];
-  const results = creations.map((acl) => {
+  const results = yield* mapSteps(creations, (acl) => {
     const reason = creationRefusal(acl);
     if (reason !== null) return refused(ErrorCode.INVALID_REQUEST, reason);
     const text = aclText(acl);
@@ -51,24 +67,38 @@ export function planAclCreation(
   return { records: [], results: creations.map(() => refused(ErrorCode.POLICY_VIOLATION, text)) };
 }
 
-/** DeleteAcls (31). Throws a KafkaError if too many ACLs match, since a partial deletion would go unnoticed. */
 export function planAclDeletion(
-  { image }: PlanContext,
+  context: PlanContext,
   filters: readonly AclFilter[],
   lookup: AclLookup = new AclLookup(),
 ): Plan<AclDeletion> {
+  return finishNow(aclDeletionSteps(context, filters, lookup));
+}
+
+/** DeleteAcls (31). Throws a KafkaError if too many ACLs match, since a partial deletion would go unnoticed. */
+export function* aclDeletionSteps(
+  { image }: PlanContext,
+  filters: readonly AclFilter[],
+  lookup: AclLookup,
+): Stepwise<Plan<AclDeletion>> {
+  yield* lookup.followInSteps(image);
   const removed = new Set<string>();
   const records: MetadataRecord[] = [];
-  const results = filters.map((filter): AclDeletion => {
-    if (!isKnownFilter(filter)) return { ...refused(ErrorCode.INVALID_REQUEST, "Unknown filter."), deleted: [] };
-    const deleted = findAcls(image, filter, lookup);
-    for (const { id } of deleted) {
-      if (removed.has(id)) continue;
+  const results: AclDeletion[] = [];
+  for (const filter of filters) {
+    yield;
+    if (!isKnownFilter(filter)) {
+      results.push({ ...refused(ErrorCode.INVALID_REQUEST, "Unknown filter."), deleted: [] });
+      continue;
+    }
+    const deleted = yield* filterSteps(aclCandidates(image, filter, lookup), (acl) => matches(filter, acl));
+    yield* eachSteps(deleted, ({ id }) => {
+      if (removed.has(id)) return;
       removed.add(id);
       records.push({ kind: "removeAccessControlEntry", version: 0, value: { id } });
-    }
-    return { ...DONE, deleted };
-  });
+    });
+    results.push({ ...DONE, deleted });
+  }
   if (records.length <= ACL_CHANGES_MAX) return { records, results };
   throw new KafkaError(ErrorCode.INVALID_REQUEST, `A request deletes at most ${ACL_CHANGES_MAX} ACLs.`);
 }

@@ -48,6 +48,13 @@ export function stepOf(...records: MetadataRecord[]): Plan<never> {
   return { records, results: EMPTY_STEP.results };
 }
 
+/** A change that is planned with pauses, and written as one atomic step. */
+export function* atomicStep<Result>(planning: Iterator<unknown, Plan<Result>>): Steps<Result> {
+  let step = planning.next();
+  for (; step.done !== true; step = planning.next()) yield EMPTY_STEP;
+  yield step.value;
+}
+
 export function stepsOf<Result>(planned: Plan<Result> | Steps<Result>): Steps<Result> {
   return Symbol.iterator in planned ? planned : [planned];
 }

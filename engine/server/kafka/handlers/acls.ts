@@ -4,17 +4,18 @@
  * - Without an authorizer each is answered SECURITY_DISABLED: rules that nobody obeys would deceive.
  * - A number that this release does not know ends the connection, as in Kafka; a rule or a filter that
  *   contradicts itself is INVALID_REQUEST.
+ * - A request is atomic, as in Kafka: an ALLOW is never in force without the DENY that came with it.
  * - Answered when the change is durable and in force on this node.
  */
 import {
   aclCandidates,
+  aclCreationSteps,
+  aclDeletionSteps,
   isKnownAcl,
   isKnownFilter,
   matches,
-  planAclCreation,
-  planAclDeletion,
 } from "../../security/acls.ts";
-import { DONE } from "../../../cluster/metadata/plans/plan.ts";
+import { DONE, atomicStep } from "../../../cluster/metadata/plans/plan.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
 import type { Acl } from "../../../core/model/acl.ts";
@@ -90,11 +91,11 @@ async function create(
 ): Promise<AnswerOf<typeof createAclsResponse>> {
   const { access, clock, store } = services;
   if (access === null) return { results: creations.map(() => DISABLED) };
-  const acls = creations.map(({ resourcePatternType: patternType, ...acl }): Acl =>
+  const acls = await mapInTurns(clock, creations, ({ resourcePatternType: patternType, ...acl }): Acl =>
     ({ ...acl, patternType }));
   requireKnown(acls.every(isKnownAcl));
   const lookup = await lookupOf(access, services);
-  const results = await store.change((context) => planAclCreation(context, acls, lookup));
+  const results = await store.change((context) => atomicStep(aclCreationSteps(context, acls, lookup)));
   await access.authorizer.catchUp(clock);
   return { results };
 }
@@ -108,7 +109,7 @@ async function remove(
   requireKnown(filters.every(isKnownFilter));
   const lookup = await lookupOf(access, services);
   try {
-    const results = await store.change((context) => planAclDeletion(context, filters, lookup));
+    const results = await store.change((context) => atomicStep(aclDeletionSteps(context, filters, lookup)));
     await access.authorizer.catchUp(clock);
     const filterResults = results.map(({ deleted = [], ...outcome }) =>
       ({ ...outcome, matchingAcls: deleted.map((acl) => ({ ...DONE, ...acl })) }));

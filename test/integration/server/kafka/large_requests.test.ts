@@ -1,5 +1,5 @@
 /** Requests about many topics, partitions and ACLs: they yield, and cost what their result holds. */
-import { afterAll, beforeAll, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import type { Client } from "../../../../engine/cluster/client/client.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { findApi } from "../../../../engine/core/wire/apis.ts";
@@ -21,9 +21,11 @@ import {
   describeTopicPartitionsRequest,
   describeTopicPartitionsResponse,
 } from "../../../../engine/core/wire/api/75_describe_topic_partitions.ts";
+import { AclLookup } from "../../../../engine/server/security/acl_lookup.ts";
 import { startTestBroker } from "../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../support/broker/harness.ts";
 import { BusyClock } from "../../../support/busy_clock.ts";
+import { mostInOneTick } from "../../../support/ticks.ts";
 import { visits } from "../../../support/visits.ts";
 
 const NAMES = Array.from({ length: 9_000 }, (_, id) => `tenant-${id}.events`).sort();
@@ -132,4 +134,42 @@ test("DescribeAcls yields", async () => {
     expect((await client.call(findApi(29)!, filter))["resources"]).toHaveLength(HIDDEN.length);
   }, 0.05);
   expect(turns).toBeGreaterThan(10);
+});
+
+test("CreateAcls and DeleteAcls are planned in turns, and written in one batch", async () => {
+  const rule = { principal: "User:c", host: "*", operation: 3, permissionType: 3 };
+  const creations = HIDDEN.map((resourceName) => ({ ...rule, resourceType: 3, resourcePatternType: 3, resourceName }));
+  const any = { resourceTypeFilter: 1, patternTypeFilter: 1, operation: 1, permissionType: 1 };
+  const filters = [{ ...any, resourceNameFilter: null, principalFilter: rule.principal, hostFilter: null }];
+  const changes: number[] = [];
+  const stop = broker.store.onImage((image, { base }) =>
+    changes.push(image.parts.preserved.size - base.parts.preserved.size),
+  );
+  using candidates = spyOn(AclLookup.prototype, "candidates");
+  const most = (key: number, request: Record<string, unknown>): Promise<number> =>
+    mostInOneTick(
+      () => candidates.mock.calls.length,
+      () => clock.turnsOf(() => client.call(findApi(key)!, request), 0.05),
+    );
+  expect(await most(30, { creations })).toBeLessThan(HIDDEN.length / 10);
+  const byName = HIDDEN.map((resourceNameFilter) => ({ ...filters[0], resourceNameFilter }));
+  expect(await most(31, { filters: byName })).toBeLessThan(HIDDEN.length / 10);
+  stop();
+  expect(changes).toEqual([HIDDEN.length, -HIDDEN.length]);
+});
+
+test("a client can decode a large response in turns", async () => {
+  let pauseCount = 0;
+  const pauses = { isOver: true, next: () => Promise.resolve(void pauseCount++) };
+  const request = { topics: null };
+  expect(await client.callInTurns(METADATA, request, pauses)).toEqual(await client.call(METADATA, request));
+  expect(pauseCount).toBeGreaterThan(5);
+});
+
+test("the broker's config is not built from the flush.mode of each topic", async () => {
+  const configs = [{ name: "flush.mode", value: "commit" }];
+  const topics = [{ name: "durable", numPartitions: 1, replicationFactor: 1, assignments: [], configs }];
+  await broker.store.createTopics(topics, { validateOnly: false });
+  expect([...broker.store.config.dynamicDefaults.keys()].filter((name) => name.startsWith("flush.mode"))).toEqual([]);
+  expect(broker.store.partitions.find("durable", 0)!.log.config.flushMode).toBe("commit");
 });
