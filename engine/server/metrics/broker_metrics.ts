@@ -44,9 +44,10 @@ export class BrokerMetrics {
     this.#addState(page);
     addQueues(page, broker.connections());
     addUpkeep(page, store.directoryFigures());
-    if (store.tier !== null) addTier(page, store.tier.figures());
     const one = () => new Allowance(this.#ofAKindMax);
     const allowed = { topics: one(), partitions: one(), groups: one(), subscriptions: one(), offsets: one() };
+    const tiered = one();
+    if (store.tier !== null) await addTier(page, store.tier.figures(), tiered, turn);
     const ends = new PartitionEnds(store);
     await new TopicMetrics(page, store, allowed, ends).addAll(turn);
     // The coordinator takes memory, so a scrape must not create it before groups are in use.
@@ -55,6 +56,7 @@ export class BrokerMetrics {
     }
     const left = page.gauge("millrace_metrics_left_out", "Metrics omitted because there are too many");
     for (const [kind, { leftOut }] of Object.entries(allowed)) left.add(leftOut, { kind });
+    if (store.tier !== null) left.add(tiered.leftOut, { kind: "tiered_topics" });
   }
 
   #addCluster(page: Exposition): void {

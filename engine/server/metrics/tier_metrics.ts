@@ -1,10 +1,14 @@
 import type { TierFigures } from "../../cluster/tier/tier.ts";
+import type { Turn } from "../../io/async/turn.ts";
+import type { Allowance } from "./allowance.ts";
 import type { Exposition } from "./exposition.ts";
 
-export function addTier(page: Exposition, figures: TierFigures): void {
+export async function addTier(page: Exposition, figures: TierFigures, topics: Allowance, turn: Turn): Promise<void> {
   const lag = page.gauge("millrace_remote_copy_lag_bytes", "Sealed segments of led partitions that are not copied");
   const stored = page.gauge("millrace_remote_bytes", "Bytes of led partitions in remote storage");
   for (const [topic, { lagBytes, remoteBytes }] of figures.topics) {
+    if (!topics.take()) continue;
+    if (turn.isOver) await turn.next();
     lag.add(lagBytes, { topic });
     stored.add(remoteBytes, { topic });
   }
