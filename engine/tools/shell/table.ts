@@ -4,7 +4,7 @@ import { printable } from "../../core/base/printable.ts";
 export function tableText(head: readonly string[], given: readonly (readonly string[])[]): string {
   const rows = given.map((row) => row.map(printable));
   const widths = head.map((title, column) =>
-    Math.max(title.length, ...rows.map((row) => row[column]?.length ?? 0)),
+    rows.reduce((width, row) => Math.max(width, row[column]?.length ?? 0), title.length),
   );
   const line = (cells: readonly string[]) =>
     cells

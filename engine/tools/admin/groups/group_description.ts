@@ -9,6 +9,8 @@ import { GROUP_KEY, coordinatorOf } from "../../../cluster/client/coordinators.t
 import { lagOf } from "../../client/group_lag.ts";
 import { EARLIEST, LATEST, listOffset } from "../../client/offsets.ts";
 import { shareOffsets } from "../../client/share_groups.ts";
+import { oncePerTopic } from "../topics/topic_requests.ts";
+import type { TopicLookup } from "../topics/topic_requests.ts";
 import type { GroupWork } from "./group_work.ts";
 import { cellText, tableText } from "../../shell/table.ts";
 import { allBrokers } from "../cluster/brokers.ts";
@@ -118,14 +120,15 @@ async function offsetRows({ clock, cluster, flags }: GroupWork, group: Described
     }
   }
   const rows: OffsetRow[] = [];
+  const topicOf = oncePerTopic((name) => cluster.topic(name, false));
   for (const place of [...places.values()].sort(byTopicPartition)) {
-    const end = await logOffset(cluster, place, LATEST);
+    const end = await logOffset(cluster, topicOf, place, LATEST);
     const owner = owners.get(keyOf(place));
     const current = place.offset ?? null;
     // A task reads a partition of each of its topics; the smaller ones may not have one.
     if (group.type === "streams" && end === null && current === null) continue;
     // Kafka's script shows no lag without a commit.
-    const start = current === null && flags.script === null ? await logOffset(cluster, place, EARLIEST) : null;
+    const start = current === null && flags.script === null ? await logOffset(cluster, topicOf, place, EARLIEST) : null;
     rows.push({
       group: group.groupId,
       topic: place.topic,
@@ -145,11 +148,12 @@ async function offsetRows({ clock, cluster, flags }: GroupWork, group: Described
 /** Null: the topic is gone, or has no such partition any more. */
 async function logOffset(
   cluster: GroupWork["cluster"],
+  topicOf: TopicLookup,
   { partition, topic }: TopicPartition,
   timestamp: number,
 ): Promise<number | null> {
   try {
-    return await listOffset(cluster, await cluster.topic(topic, false), partition, timestamp);
+    return await listOffset(cluster, await topicOf(topic), partition, timestamp);
   } catch (error) {
     const isGone =
       error instanceof KafkaError &&

@@ -47,11 +47,9 @@ export async function deleteOffsets(work: GroupWork, groupIds: readonly string[]
   let failures = 0;
   for (const groupId of groupIds) {
     const client = await coordinatorOf(cluster, clock, GROUP_KEY, groupId);
-    const topics = [...new Set(named.map(({ topic }) => topic))].map((name) => ({
+    const topics = Array.from(Map.groupBy(named, ({ topic }) => topic), ([name, some]) => ({
       name,
-      partitions: named
-        .filter(({ topic }) => topic === name)
-        .map(({ partition }) => ({ partitionIndex: partition })),
+      partitions: some.map(({ partition }) => ({ partitionIndex: partition })),
     }));
     const answer = await retryWhilePassing(clock, async () => {
       const done = await client.call(

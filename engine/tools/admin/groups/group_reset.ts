@@ -16,6 +16,8 @@ import { zoneAdvice } from "../../../core/model/time_zone_text.ts";
 import { typedMs } from "../../../core/config/typed_quantity.ts";
 import { existingTopic } from "../../shell/connection_flags.ts";
 import { namedPartitions } from "./group_offsets.ts";
+import { oncePerTopic } from "../topics/topic_requests.ts";
+import type { TopicLookup } from "../topics/topic_requests.ts";
 import type { GroupWork } from "./group_work.ts";
 import { offsetLine, readOffsetsFile } from "./offsets_file.ts";
 import type { OffsetLine } from "./offsets_file.ts";
@@ -123,10 +125,11 @@ async function plan(work: GroupWork, groupId: string, target: Target): Promise<N
     );
   }
   const planned: NewOffset[] = [];
+  const offsets = new Map(committed.map(({ offset, partition, topic }) => [`${topic}-${partition}`, offset]));
+  const topicOf = oncePerTopic((name) => cluster.topic(name, false));
   for (const { partition, topic } of named) {
-    const current =
-      committed.find((one) => one.topic === topic && one.partition === partition)?.offset ?? null;
-    const offset = await newOffset(work, { topic, partition }, target, current);
+    const current = offsets.get(`${topic}-${partition}`) ?? null;
+    const offset = await newOffset(work, topicOf, { topic, partition }, target, current);
     planned.push({ topic, partition, offset });
   }
   return planned.sort(byTopicPartition);
@@ -144,8 +147,9 @@ async function offsetsOfFile(
     terminal.error(`millrace: ${file} has no line of group ${printable(groupId)}: it stays as it is\n`);
   }
   const planned: NewOffset[] = [];
+  const topicOf = oncePerTopic((name) => existingTopic(cluster, name));
   for (const { offset, partition, topic } of own) {
-    const place = await existingTopic(cluster, topic);
+    const place = await topicOf(topic);
     if (partition >= place.leaders.length) {
       const there = `${topic} has ${place.leaders.length} partitions, numbered from 0`;
       throw new UsageError(`--from-file ${file}: ${topic} ${partition}: ${there}`);
@@ -159,11 +163,12 @@ async function offsetsOfFile(
 
 async function newOffset(
   { cluster, flags }: GroupWork,
+  topicOf: TopicLookup,
   place: TopicPartition,
   { timestamp, way }: Target,
   current: number | null,
 ): Promise<number> {
-  const topic = await cluster.topic(place.topic, false);
+  const topic = await topicOf(place.topic);
   const at = (time: number) => listOffset(cluster, topic, place.partition, time);
   const earliest = await at(EARLIEST);
   const latest = await at(LATEST);

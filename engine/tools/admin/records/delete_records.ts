@@ -6,6 +6,7 @@ import { deleteRecordsRequest, deleteRecordsResponse } from "../../../core/wire/
 import type { Command, Flags, Terminal } from "../../shell/command.ts";
 import { CONNECTION_FLAGS, existingTopic, withCluster } from "../../shell/connection_flags.ts";
 import { readTextFile } from "../../shell/text_file.ts";
+import { oncePerTopic } from "../topics/topic_requests.ts";
 
 const TIMEOUT_MS = 30_000;
 /** Kafka's number for "up to the high watermark". */
@@ -41,8 +42,9 @@ async function deleteRecords(cluster: Cluster, flags: Flags, terminal: Terminal)
   let failures = 0;
   terminal.out("Executing records delete operation\n");
   const lines: string[] = [];
+  const topicOf = oncePerTopic((name) => existingTopic(cluster, name));
   for (const { topic, partition, offset } of cuts) {
-    const place = await existingTopic(cluster, topic);
+    const place = await topicOf(topic);
     const leader = place.leaders[partition];
     if (leader === undefined) {
       throw new UsageError(

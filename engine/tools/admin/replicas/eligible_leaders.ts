@@ -3,6 +3,7 @@ import {
   describeTopicPartitionsRequest,
   describeTopicPartitionsResponse,
 } from "../../../core/wire/api/75_describe_topic_partitions.ts";
+import { batches } from "../topics/topic_requests.ts";
 import { nameOf } from "./reassignment_file.ts";
 
 /** The replicas outside the ISR that can lead without data loss, and the last known such replicas (KIP-966). */
@@ -19,7 +20,17 @@ export async function eligibleLeaders(
   topics: readonly string[],
 ): Promise<Map<string, EligibleLeaders>> {
   const found = new Map<string, EligibleLeaders>();
-  if (topics.length === 0 || cluster.versionOf(describeTopicPartitionsRequest) < 0) return found;
+  if (cluster.versionOf(describeTopicPartitionsRequest) < 0) return found;
+  // The request for each page names all its topics again.
+  for (const some of batches(topics)) await addPages(found, cluster, some);
+  return found;
+}
+
+async function addPages(
+  found: Map<string, EligibleLeaders>,
+  cluster: Cluster,
+  topics: readonly string[],
+): Promise<void> {
   let cursor: Cursor = null;
   do {
     const response: { readonly nextCursor: Cursor } & Awaited<ReturnType<typeof page>> = await page(
@@ -35,7 +46,6 @@ export async function eligibleLeaders(
     }
     cursor = response.nextCursor;
   } while (cursor !== null);
-  return found;
 }
 
 function page(cluster: Cluster, topics: readonly string[], cursor: Cursor) {

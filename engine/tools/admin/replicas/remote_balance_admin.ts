@@ -13,12 +13,12 @@ import {
 import { alterPartitionReassignmentsRequest } from "../../../core/wire/api/45_alter_partition_reassignments.ts";
 import { describeClusterRequest } from "../../../core/wire/api/60_describe_cluster.ts";
 import { allBrokers } from "../cluster/brokers.ts";
+import { batches } from "../topics/topic_requests.ts";
 import { allPartitions, currentReassignments, electLeaders, reassign } from "./reassignments.ts";
 
 const DESCRIBE = { request: describeConfigsRequest, response: describeConfigsResponse } as const;
 const ALTER = { request: incrementalAlterConfigsRequest, response: incrementalAlterConfigsResponse } as const;
 const [SET, DELETE] = [0, 1];
-const TOPICS_AT_ONCE = 1_000;
 /** The first version of DescribeCluster that can list fenced brokers. */
 const FENCED_SINCE = 2;
 
@@ -86,10 +86,6 @@ export function remoteBalanceAdmin(cluster: Cluster): BalanceAdmin {
     setBrokerConfigs: async (id, values) =>
       alter(await cluster.broker(id), ConfigResourceType.BROKER, [[String(id), values]]),
   };
-}
-
-function* batches<Item>(items: readonly Item[]): Generator<Item[]> {
-  for (let at = 0; at < items.length; at += TOPICS_AT_ONCE) yield items.slice(at, at + TOPICS_AT_ONCE);
 }
 
 async function alter(

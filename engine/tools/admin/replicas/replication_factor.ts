@@ -17,7 +17,8 @@ export async function changeFactor(
     const count = brokers.length === 1 ? "1 broker is" : `${brokers.length} brokers are`;
     throw new UsageError(`--replication-factor ${factor}: only ${count} in service`);
   }
-  const moved = planFactor(partitions, ({ topic }) => topics.includes(topic), brokers, factor);
+  const chosen = new Set(topics);
+  const moved = planFactor(partitions, ({ topic }) => chosen.has(topic), brokers, factor);
   if (moved.length > 0) await reassign(cluster, moved, true);
   return moved.length;
 }

@@ -12,6 +12,7 @@ import type { EligibleLeaders } from "../replicas/eligible_leaders.ts";
 import { nameOf } from "../replicas/reassignment_file.ts";
 import type { Reassignment } from "../replicas/reassignments.ts";
 import { currentReassignments } from "../replicas/reassignments.ts";
+import { batches } from "./topic_requests.ts";
 
 /** Kafka's config source code for topic-level overrides. */
 const TOPIC_CONFIG_SOURCE = 1;
@@ -171,7 +172,15 @@ interface TopicConfigs {
 /** Returns the configs by topic name. */
 export async function configsOf(cluster: Cluster, names: readonly string[]): Promise<Map<string, TopicConfigs>> {
   const byTopic = new Map<string, TopicConfigs>();
-  if (names.length === 0) return byTopic;
+  for (const some of batches(names)) await addConfigs(byTopic, cluster, some);
+  return byTopic;
+}
+
+async function addConfigs(
+  byTopic: Map<string, TopicConfigs>,
+  cluster: Cluster,
+  names: readonly string[],
+): Promise<void> {
   const response = await cluster.any(
     { request: describeConfigsRequest, response: describeConfigsResponse },
     {
@@ -192,5 +201,4 @@ export async function configsOf(cluster: Cluster, names: readonly string[]): Pro
       minInSync: Number(configs.find(({ name }) => name === MIN_IN_SYNC)?.value ?? 1),
     });
   }
-  return byTopic;
 }

@@ -3,6 +3,7 @@ import { ZERO_UUID } from "../../../core/base/uuid.ts";
 import { findErrorMessage } from "../../../cluster/client/error_message.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { UsageError } from "../../../core/model/errors.ts";
+import { PARTITIONS_PER_REQUEST_MAX } from "../../../core/model/limits.ts";
 import { metadataRequest, metadataResponse } from "../../../core/wire/api/03_metadata.ts";
 import { createTopicsRequest, createTopicsResponse } from "../../../core/wire/api/19_create_topics.ts";
 import { deleteTopicsRequest, deleteTopicsResponse } from "../../../core/wire/api/20_delete_topics.ts";
@@ -164,23 +165,39 @@ async function alterTopic(cluster: Cluster, flags: Flags, terminal: Terminal): P
   }
   const topics = await matchingTopics(cluster, flags);
   requireSome(topics, flags);
-  if (topics.length === 0) return 0;
-  const answer = await cluster.any(
-    { request: createPartitionsRequest, response: createPartitionsResponse },
-    {
-      topics: topics.map(({ name, partitions }) => ({
-        name,
-        count,
-        assignments: assignment?.slice(partitions.length).map((brokerIds) => ({ brokerIds })) ?? null,
-      })),
-      timeoutMs: REQUEST_TIMEOUT_MS,
-      validateOnly: false,
-    },
-  );
-  for (const result of answer.results) {
-    refuse(result.errorCode, `topic ${result.name}`, result.errorMessage);
+  const results = [];
+  for (const some of growthBatches(topics, count)) {
+    const answer = await cluster.any(
+      { request: createPartitionsRequest, response: createPartitionsResponse },
+      {
+        topics: some.map(({ name, partitions }) => ({
+          name,
+          count,
+          assignments: assignment?.slice(partitions.length).map((brokerIds) => ({ brokerIds })) ?? null,
+        })),
+        timeoutMs: REQUEST_TIMEOUT_MS,
+        validateOnly: false,
+      },
+    );
+    results.push(...answer.results);
   }
+  for (const result of results) refuse(result.errorCode, `topic ${result.name}`, result.errorMessage);
   return 0;
+}
+
+/** Each batch adds no more partitions than one request may, unless a single topic does. */
+function* growthBatches(topics: readonly DescribedTopic[], count: number): Generator<DescribedTopic[]> {
+  let [batch, added]: [DescribedTopic[], number] = [[], 0];
+  for (const topic of topics) {
+    const growth = Math.max(1, count - topic.partitions.length);
+    if (batch.length > 0 && added + growth > PARTITIONS_PER_REQUEST_MAX) {
+      yield batch;
+      [batch, added] = [[], 0];
+    }
+    batch.push(topic);
+    added += growth;
+  }
+  if (batch.length > 0) yield batch;
 }
 
 async function alterFactor(
@@ -192,7 +209,8 @@ async function alterFactor(
   const others = ["partitions", "replica-assignment"].filter((flag) => flags.has(flag));
   if (others.length > 0) throw new UsageError(`--replication-factor: change --${others[0]} by itself`);
   const all = await allTopics(cluster);
-  const topics = all.filter(({ name }) => topicPattern(flags.text("topic")).test(name));
+  const pattern = topicPattern(flags.text("topic"));
+  const topics = all.filter(({ name }) => pattern.test(name));
   requireSome(topics, flags);
   const partitions = all.flatMap(({ name: topic, partitions: some }) => some.map((each) =>
     ({ topic, partition: each.partitionIndex, replicas: each.replicaNodes, isr: each.isrNodes })));
