@@ -22,6 +22,28 @@ beforeAll(async () => {
 
 afterAll(() => running.stop());
 
+function counterOf(request: string): () => Promise<number> {
+  const metrics = NodeMetrics.ofBroker(running.broker, null);
+  const pattern = new RegExp(`requests_total\\{.*request="${request}".* (\\d+)$`, "gm");
+  return async () => {
+    const lines = Buffer.concat(await metrics.page())
+      .toString()
+      .matchAll(pattern);
+    return lines.reduce((sum, [, count]) => sum + Number(count), 0);
+  };
+}
+
+test("delete-records sends one request to a leader", async () => {
+  const file = `${running.dir}/cuts.json`;
+  const partitions = Array.from({ length: 50 }, (_, partition) => ({ topic: "wide", partition, offset: 0 }));
+  await Bun.write(file, JSON.stringify({ partitions: [...partitions, { topic: "t1", partition: 0, offset: 0 }] }));
+  const count = counterOf("DeleteRecords");
+  expect((await printed(["delete-records", "--offset-json-file", file, ...at])).match(/low_watermark/g)).toHaveLength(
+    51,
+  );
+  expect(await count()).toBe(1);
+});
+
 test("the configs and eligible leaders of many topics are asked for in batches", async () => {
   const client = await running.connect();
   const cluster = {
@@ -41,13 +63,7 @@ test("the configs and eligible leaders of many topics are asked for in batches",
 test("commands that go through a topic's partitions ask for its metadata once", async () => {
   const file = `${running.dir}/offsets.csv`;
   await Bun.write(file, Array.from({ length: 50 }, (_, partition) => `wide,${partition},0\n`).join(""));
-  const metrics = NodeMetrics.ofBroker(running.broker, null);
-  const metadataCount = async (): Promise<number> => {
-    const lines = Buffer.concat(await metrics.page())
-      .toString()
-      .matchAll(/requests_total\{.*request="Metadata".* (\d+)$/gm);
-    return lines.reduce((sum, [, count]) => sum + Number(count), 0);
-  };
+  const metadataCount = counterOf("Metadata");
   for (const args of [
     ["--reset-offsets", "--topic", "wide", "--to-earliest", "--execute"],
     ["--reset-offsets", "--from-file", file, "--execute"],

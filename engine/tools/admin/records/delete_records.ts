@@ -6,8 +6,9 @@ import { deleteRecordsRequest, deleteRecordsResponse } from "../../../core/wire/
 import type { Command, Flags, Terminal } from "../../shell/command.ts";
 import { CONNECTION_FLAGS, existingTopic, withCluster } from "../../shell/connection_flags.ts";
 import { readTextFile } from "../../shell/text_file.ts";
-import { oncePerTopic } from "../topics/topic_requests.ts";
+import { batches, oncePerTopic } from "../topics/topic_requests.ts";
 
+const DELETE_RECORDS = { request: deleteRecordsRequest, response: deleteRecordsResponse };
 const TIMEOUT_MS = 30_000;
 /** Kafka's number for "up to the high watermark". */
 const TO_THE_END = -1;
@@ -37,38 +38,51 @@ interface Cut {
   readonly offset: number;
 }
 
+interface Outcome {
+  readonly errorCode: number;
+  readonly lowWatermark: number;
+}
+
 async function deleteRecords(cluster: Cluster, flags: Flags, terminal: Terminal): Promise<number> {
   const cuts = wantedCuts(flags);
-  let failures = 0;
   terminal.out("Executing records delete operation\n");
-  const lines: string[] = [];
-  const topicOf = oncePerTopic((name) => existingTopic(cluster, name));
-  for (const { topic, partition, offset } of cuts) {
-    const place = await topicOf(topic);
-    const leader = place.leaders[partition];
-    if (leader === undefined) {
-      throw new UsageError(
-        `${topic} has no partition ${partition}: it has ${place.leaders.length}, from 0`,
-      );
-    }
+  const outcomes = new Map<string, Outcome>();
+  for (const [leader, led] of await byLeader(cluster, cuts)) {
     const client = await cluster.broker(leader);
-    const answer = await client.call(
-      { request: deleteRecordsRequest, response: deleteRecordsResponse },
-      {
-        topics: [{ name: topic, partitions: [{ partitionIndex: partition, offset }] }],
-        timeoutMs: TIMEOUT_MS,
-      },
-    );
-    const result = answer.topics[0]!.partitions[0]!;
-    if (result.errorCode === ErrorCode.NONE) {
-      lines.push(`partition: ${topic}-${partition}\tlow_watermark: ${result.lowWatermark}\n`);
-    } else {
-      failures++;
-      lines.push(`partition: ${topic}-${partition}\terror: ${findErrorMessage(result.errorCode)}\n`);
+    for (const batch of batches(led)) {
+      const topics = Array.from(Map.groupBy(batch, ({ topic }) => topic), ([name, ofTopic]) => ({
+        name,
+        partitions: ofTopic.map(({ offset, partition }) => ({ partitionIndex: partition, offset })),
+      }));
+      const response = await client.call(DELETE_RECORDS, { topics, timeoutMs: TIMEOUT_MS });
+      for (const { name, partitions } of response.topics) {
+        for (const outcome of partitions) outcomes.set(`${name}-${outcome.partitionIndex}`, outcome);
+      }
     }
   }
+  const lines = cuts.map(({ partition, topic }) => {
+    const { errorCode, lowWatermark } = outcomes.get(`${topic}-${partition}`)!;
+    const text = errorCode === ErrorCode.NONE ? `low_watermark: ${lowWatermark}` : `error: ${findErrorMessage(errorCode)}`;
+    return `partition: ${topic}-${partition}\t${text}\n`;
+  });
   terminal.out(`Records delete operation completed:\n${lines.join("")}`);
-  return failures === 0 || flags.script !== null ? 0 : 1;
+  const hasFailed = outcomes.values().some(({ errorCode }) => errorCode !== ErrorCode.NONE);
+  return hasFailed && flags.script === null ? 1 : 0;
+}
+
+/** Throws UsageError for a partition that does not exist, before anything is deleted. */
+async function byLeader(cluster: Cluster, cuts: readonly Cut[]): Promise<Map<number, Cut[]>> {
+  const topicOf = oncePerTopic((name) => existingTopic(cluster, name));
+  const leaderOf = new Map<Cut, number>();
+  for (const cut of cuts) {
+    const { leaders } = await topicOf(cut.topic);
+    const leader = leaders[cut.partition];
+    if (leader === undefined) {
+      throw new UsageError(`${cut.topic} has no partition ${cut.partition}: it has ${leaders.length}, from 0`);
+    }
+    leaderOf.set(cut, leader);
+  }
+  return Map.groupBy(cuts, (cut) => leaderOf.get(cut)!);
 }
 
 function wantedCuts(flags: Flags): readonly Cut[] {
