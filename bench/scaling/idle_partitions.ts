@@ -45,8 +45,10 @@ export async function idlePartitions({ partitions, side }: LargeRun, waitsForIdl
     const stopS = secondsSince(stoppedMs);
     tell("stopped");
     const cleanStartS = await restart();
+    const rested = waitsForIdle ? await idleCosts(node.pid) : null;
+    const unopened = rested && { restartedMib: rested["residentMib"]!, restartedCpuPercent: rested["idleCpuPercent"]! };
     await node.kill();
-    return { ...idle, stopS, cleanStartS, killedStartS: await restart() };
+    return { ...idle, ...unopened, stopS, cleanStartS, killedStartS: await restart() };
   } finally {
     await node.kill();
   }
