@@ -1,5 +1,6 @@
 import type { Clock } from "../../../io/clock.ts";
 import { Coordinator } from "../runtime/coordinator.ts";
+import { TimerQuota } from "../runtime/timer_quota.ts";
 import { OFFSETS_TOPIC } from "../runtime/internal_topic.ts";
 import type { Shard, TransactionalProducer } from "../runtime/shard.ts";
 import type { Logger } from "../../../io/logger.ts";
@@ -118,10 +119,11 @@ export class GroupCoordinator {
 
   constructor(options: GroupCoordinatorOptions) {
     this.#options = options;
+    const timers = new TimerQuota(options.clock);
     this.#coordinator = new Coordinator<GroupShard>({
       ...options,
       topic: OFFSETS_TOPIC,
-      makeState: (shard) => new GroupShard(shard, options),
+      makeState: (shard) => new GroupShard(shard, options, timers),
     });
   }
 

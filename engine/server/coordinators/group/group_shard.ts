@@ -1,6 +1,7 @@
 import type { Uuid } from "../../../core/base/uuid.ts";
 import type { Shard, TransactionalProducer } from "../runtime/shard.ts";
 import { ShardClock } from "../runtime/shard_clock.ts";
+import type { TimerQuota } from "../runtime/timer_quota.ts";
 import type { RecordContext, StateMachine, StateRecord } from "../runtime/state_machine.ts";
 import { writeInTurns, writeRuns } from "../runtime/bulk_writes.ts";
 import type { RecordWalk } from "../runtime/bulk_writes.ts";
@@ -73,10 +74,10 @@ export class GroupShard implements StateMachine, GroupContext {
   /** Behind the last record that was replayed. */
   #endOffset = 0;
 
-  constructor(shard: Shard<GroupShard>, parts: GroupShardParts) {
+  constructor(shard: Shard<GroupShard>, parts: GroupShardParts, timers: TimerQuota) {
     this.#shard = shard;
     this.#store = parts.store;
-    this.clock = new ShardClock(parts.clock, shard.turn);
+    this.clock = new ShardClock(parts.clock, shard.turn, timers);
     this.random = parts.random;
     this.logger = parts.logger;
     this.classic = new ClassicGroups(this);

@@ -1,6 +1,6 @@
 import { serviceCount } from "../../../cluster/metadata/plans/machines.ts";
 import { Lifetime } from "../../../io/async/lifetime.ts";
-import { within } from "../../../io/async/wait.ts";
+import { ignore, within } from "../../../io/async/wait.ts";
 import type { Cancel, Clock } from "../../../io/clock.ts";
 import type { Logger } from "../../../io/logger.ts";
 import { endOfTick } from "../../../io/async/turn.ts";
@@ -202,7 +202,14 @@ export class Coordinator<S extends StateMachine> {
     const partitions = store.image.topic(this.topicName)?.partitions ?? [];
     const isHere = ({ leader }: PartitionImage) => store.peers === null || leader === store.nodeId;
     const here = partitions.flatMap((partition, index) => (isHere(partition) ? [index] : []));
-    return Promise.all(here.map((index) => this.#shardAt(index)));
+    const shards: Promise<Shard<S>>[] = [];
+    for (const index of here) {
+      // The start of a load opens a log and reads a megabyte of it.
+      if (!this.#slots.has(index) && this.#turn.isOver) await this.#turn.next();
+      shards.push(this.#shardAt(index));
+      shards.at(-1)!.catch(ignore);
+    }
+    return Promise.all(shards);
   }
 
   *loadedShards(): Iterable<Shard<S>> {

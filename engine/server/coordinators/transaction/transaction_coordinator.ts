@@ -71,6 +71,8 @@ const OFFSETS_ADD_SINCE_VERSION = 5;
 const OFFSETS_ABORTABLE_SINCE_VERSION = 4;
 /** Transactions aborted at once: a few milliseconds of work. */
 const ABORTED_AT_ONCE = 50;
+/** All shards together can abort so many each in one tick. */
+const ABORTED_WITHOUT_TURN_MAX = 8;
 /** Ids between two looks at the clock. */
 const LISTED_PER_LOOK = 256;
 
@@ -374,7 +376,7 @@ export class TransactionCoordinator {
       const due = [...state.ongoing.values()].filter((transaction) => isTimedOut(transaction, nowMs));
       for (let at = 0; at < due.length; at += ABORTED_AT_ONCE) {
         // An abort does its work after an await, so no shard would find the turn over.
-        await state.turn.next();
+        if (due.length > ABORTED_WITHOUT_TURN_MAX) await state.turn.next();
         const few = due.slice(at, at + ABORTED_AT_ONCE);
         await Promise.all(few.map((transaction) => this.#abort(transaction)));
       }

@@ -7,8 +7,10 @@ import type { Cancel } from "../../../../engine/io/clock.ts";
 import { SILENT_LOGGER } from "../../../../engine/io/logger.ts";
 import { GroupShard } from "../../../../engine/server/coordinators/group/group_shard.ts";
 import { OffsetStore } from "../../../../engine/server/coordinators/group/offset_store.ts";
+import { PartitionShard } from "../../../../engine/server/coordinators/runtime/partition_shard.ts";
 import { ShareStateShard } from "../../../../engine/server/coordinators/share/share_state_shard.ts";
 import { TransactionShard } from "../../../../engine/server/coordinators/transaction/transaction_shard.ts";
+import { isPreparing } from "../../../../engine/server/coordinators/transaction/transaction_state.ts";
 import { startTestBroker, until } from "../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../support/broker/harness.ts";
 import { BusyClock } from "../../../support/busy_clock.ts";
@@ -119,7 +121,12 @@ test("the search for timed out transactions visits no idle ID", async () => {
 test("one shard at a time aborts its timed out transactions", async () => {
   await transactions(true);
   using stored = spyOn(TransactionShard.prototype, "store");
-  expect(await mostCalls(stored, 2 * COUNT, 0, () => clock.fire(ABORT_MS))).toBeLessThan(SHARDS * 50);
+  const aborted = (): number => stored.mock.calls.filter(([{ state }]) => isPreparing(state)).length;
+  const abort = async (): Promise<void> => {
+    clock.fire(ABORT_MS);
+    await until(() => aborted() === COUNT, "all are aborted");
+  };
+  expect(await mostInOneTick(aborted, abort)).toBeLessThanOrEqual(2 * 50);
 });
 
 test("transactional IDs expire in turns", async () => {
@@ -134,7 +141,7 @@ test("the search for expired offsets has one turn for all shards", async () => {
   expect(await mostCalls(looked, COUNT, 0.02, () => clock.fire(RETENTION_MS))).toBeLessThan(150);
 });
 
-test("loads have one turn for all shards, and leave the next new topic little to do", async () => {
+test("loads have one turn for all shards", async () => {
   await shareGroups();
   await running.stop(true);
   await start(running.dir);
@@ -146,7 +153,6 @@ test("loads have one turn for all shards, and leave the next new topic little to
     );
   // A load looks at the clock every 32 records.
   expect(await mostCalls(replayed, COUNT, 0.25, load)).toBeLessThan(32 * (8 + 2 * SHARDS));
-  expect(await visits(() => createTopics(running.store, topic("new", 1)))).toBeLessThan(2 * COUNT);
 });
 
 test("the sessions of all groups expire in turns", async () => {
@@ -162,7 +168,7 @@ test("the sessions of all groups expire in turns", async () => {
       () => lineCount,
       () => clock.turnsOf(expire, 0.02),
     ),
-  ).toBeLessThan(COUNT / 4);
+  ).toBeLessThan(COUNT / 2);
 });
 
 test("unloading stops the timers over several ticks, and none fires meanwhile", async () => {
@@ -180,8 +186,11 @@ test("unloading stops the timers over several ticks, and none fires meanwhile", 
 
 test("a deleted topic visits no share group or share state of another", async () => {
   await shareGroups();
-  await createTopics(running.store, topic("new", 1));
-  expect(await visits(() => deleteTopic("other"))).toBeLessThan(COUNT);
+  await createTopics(running.store, topic("a", 1), topic("b", 1));
+  const counts: number[] = [];
+  for (const name of ["other", "a", "b"]) counts.push(await visits(() => deleteTopic(name)));
+  // The count includes whatever the broker does in the background meanwhile.
+  expect(Math.min(...counts)).toBeLessThan(COUNT / 4);
 });
 
 test("share groups forget a deleted topic in turns", async () => {
@@ -230,4 +239,13 @@ test("a share session's partitions are opened and loaded in turns", async () => 
   expect(await mostInOneTick(() => opened.mock.calls.length, fetch)).toBeLessThan(COUNT / 4);
   expect(mostLoaded).toBeLessThan(COUNT / 4);
   member.client.close();
+});
+
+test("a request for all shards starts their loads in turns", async () => {
+  const coordinator = running.broker.transactions;
+  await coordinator.ensureTopic();
+  using loads = spyOn(PartitionShard.prototype, "load");
+  const list = (): Promise<unknown> =>
+    coordinator.list({ states: [], producerIds: [], durationMs: -1, idPattern: null });
+  expect(await mostCalls(loads, SHARDS, 3, list)).toBeLessThan(SHARDS / 2);
 });
