@@ -1,3 +1,5 @@
+import type { Semaphore } from "../../io/async/semaphore.ts";
+import { endOfTick } from "../../io/async/turn.ts";
 import type { MetadataAccess } from "../../cluster/store/metadata_changes.ts";
 import { assert } from "../../core/base/assert.ts";
 import type { GroupCoordinator } from "../coordinators/group/group_coordinator.ts";
@@ -333,6 +335,9 @@ export type AnswerOf<M> = Omit<InputOf<M>, "throttleTimeMs">;
 type Handler<Q extends Fields, R extends Fields, S extends NodeServices> =
   (request: ValueOfFields<Q>, call: Call<S>) => AnswerOf<Message<R>> | Promise<AnswerOf<Message<R>>>;
 
+/** The queue in which a request waits before it is handled and encoded, or null if it need not wait. */
+type QueueOf<Q extends Fields, S extends NodeServices> = (request: ValueOfFields<Q>, call: Call<S>) => Semaphore | null;
+
 /** A handler that controllers can run too: it reads the metadata, and changes it by `store.change`. */
 export function sharedApi<Q extends Fields, R extends Fields>(
   api: Api | undefined,
@@ -349,8 +354,9 @@ export function servedApi<Q extends Fields, R extends Fields>(
   request: Message<Q>,
   response: Message<R>,
   handle: Handler<Q, R, Services>,
+  queueOf?: QueueOf<Q, Services>,
 ): ServedApi {
-  return declaredApi(api, request, response, handle);
+  return declaredApi(api, request, response, handle, queueOf);
 }
 
 function declaredApi<Q extends Fields, R extends Fields, S extends NodeServices>(
@@ -358,19 +364,30 @@ function declaredApi<Q extends Fields, R extends Fields, S extends NodeServices>
   request: Message<Q>,
   response: Message<R>,
   handle: Handler<Q, R, S>,
+  queueOf?: QueueOf<Q, S>,
 ): ServedApi<S> {
   assert(api !== undefined && api.key === request.apiKey, "an API that is not declared", request.name);
-  const respond = (asked: ValueOfFields<Q>, call: Call<S>): void => {
+  const respondNow = (asked: ValueOfFields<Q>, call: Call<S>): Promise<void> | void => {
     const { access } = call.services;
     const answer = access === null ? handle(asked, call) : access.serve(asked, call, handle);
     const send = (value: AnswerOf<Message<R>>) => {
       tellRefusal(call, value, asked);
       const whole = { ...value, throttleTimeMs: 0 } as unknown as InputOfFields<R>;
-      if (!hasMoreElements(whole, ENCODED_AT_ONCE_ELEMENTS_MAX)) call.answer(new MessageReply(response, whole));
-      else answerInTurns(call, response, whole).catch((error: unknown) => failCall(call, error));
+      if (!hasMoreElements(whole, ENCODED_AT_ONCE_ELEMENTS_MAX)) return call.answer(new MessageReply(response, whole));
+      return answerInTurns(call, response, whole).catch((error: unknown) => failCall(call, error));
     };
-    if (answer instanceof Promise) answer.then(send, (error: unknown) => failCall(call, error));
-    else send(answer);
+    return answer instanceof Promise ? answer.then(send, (error: unknown) => failCall(call, error)) : send(answer);
+  };
+  const respond = (asked: ValueOfFields<Q>, call: Call<S>): void => {
+    const queue = queueOf?.(asked, call) ?? null;
+    if (queue === null) return void respondNow(asked, call);
+    let isAbandoned = false;
+    call.onAbandoned = () => (isAbandoned = true);
+    const respondInTurn = async (): Promise<void> => {
+      await endOfTick(call.services.clock);
+      if (!isAbandoned) await respondNow(asked, call);
+    };
+    queue.run(respondInTurn).catch((error: unknown) => failCall(call, error));
   };
   return {
     api,

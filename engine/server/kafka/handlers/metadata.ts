@@ -19,6 +19,8 @@ import { isInternalTopic, topicNameInvalidReason } from "../../../core/model/top
 import { metadataRequest, metadataResponse } from "../../../core/wire/api/03_metadata.ts";
 import { findApi } from "../../../core/wire/apis.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
+import { Semaphore } from "../../../io/async/semaphore.ts";
+import { ENCODED_AT_ONCE_ELEMENTS_MAX } from "../../net/broker_limits.ts";
 import { ensureTopicFor } from "../automatic_topics.ts";
 import { servedApi } from "../call.ts";
 import type { AnswerOf, Call } from "../call.ts";
@@ -47,14 +49,48 @@ export const metadata = servedApi(
   metadataRequest,
   metadataResponse,
   handle,
+  queueOf,
 );
+
+const queues = new WeakMap<Call["services"], Semaphore>();
+
+/**
+ * Large responses are made one at a time. Each takes ten times its size on the heap until it is encoded, and after a
+ * restart all clients ask at once.
+ */
+function queueOf(request: Request, call: Call): Semaphore | null {
+  const { services } = call;
+  if (services.store.image.partitionCount <= ENCODED_AT_ONCE_ELEMENTS_MAX || !isLarge(request, call)) return null;
+  if (!queues.has(services)) queues.set(services, new Semaphore(1));
+  return queues.get(services)!;
+}
+
+/** False if it may create a topic, because the others would wait for the controller too. */
+function isLarge(request: Request, call: Call): boolean {
+  const { image } = call.services.store;
+  if (isForAll(request, call)) return true;
+  let partitions = 0;
+  for (const { name, topicId } of request.topics!) {
+    const topic = name === null || topicId !== ZERO_UUID ? image.topicById(topicId) : image.topic(name);
+    if (topic === undefined && mayCreate(request, call)) return false;
+    partitions += topic?.partitions.length ?? 0;
+  }
+  return partitions > ENCODED_AT_ONCE_ELEMENTS_MAX;
+}
+
+function isForAll({ topics }: Request, { version }: Call): boolean {
+  return topics === null || (topics.length === 0 && version === 0);
+}
+
+function mayCreate(request: Request, { services, version }: Call): boolean {
+  const isAllowed = version < CREATION_IS_A_CHOICE_SINCE || request.allowAutoTopicCreation;
+  return isAllowed && services.store.config.flag("auto.create.topics.enable");
+}
 
 async function handle(request: Request, call: Call): Promise<Response> {
   const { clock, store } = call.services;
-  const { topics } = request;
-  const isAll = topics === null || (topics.length === 0 && call.version === 0);
   const keyOf = ({ name, topicId }: Wanted): string | null => (topicId === ZERO_UUID ? name : topicId);
-  const wanted = isAll ? null : await onceInTurns(clock, topics, keyOf);
+  const wanted = isForAll(request, call) ? null : await onceInTurns(clock, request.topics!, keyOf);
   const missing = wanted === null ? [] : await topicsToCreate(request, wanted, call);
   if (missing.length > 0) return createThenRespond(request, wanted!, missing, call);
   const response = await describe(request, wanted, call);
@@ -115,8 +151,7 @@ async function createThenRespond(
 
 async function topicsToCreate(request: Request, topics: readonly Wanted[], call: Call): Promise<string[]> {
   const { clock, deletedTopics, store } = call.services;
-  const isAllowed = call.version < CREATION_IS_A_CHOICE_SINCE || request.allowAutoTopicCreation;
-  if (!isAllowed || !store.config.flag("auto.create.topics.enable")) return [];
+  if (!mayCreate(request, call)) return [];
   const missing = new Set<string>();
   await mapInTurns(clock, topics, ({ name, topicId }) => {
     if (missing.size === CREATED_TOPICS_MAX) return;

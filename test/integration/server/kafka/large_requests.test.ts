@@ -74,6 +74,20 @@ test("Metadata lists all visible topics in order", async () => {
   expect(topics.map(({ name }) => name)).toEqual(VISIBLE);
 });
 
+test("Metadata for all topics is made for one client at a time, while a small request goes on", async () => {
+  const clients = await Promise.all(Array.from({ length: 4 }, () => broker.connect()));
+  using described = spyOn(broker.store.image, "topic");
+  await clock.turnsOf(async () => {
+    const all = Promise.all(clients.map((each) => each.call(METADATA, { topics: null })));
+    await client.call(METADATA, { topics: [{ name: NAMES[1]! }] });
+    expect(described.mock.calls.length).toBeLessThan(2 * NAMES.length);
+    expect((await all).map(({ topics }) => topics.length)).toEqual(clients.map(() => VISIBLE.length));
+  }, 0.1);
+  const ends = described.mock.calls.flatMap(([name]) => [NAMES[0], NAMES.at(-1)].filter((end) => end === name));
+  expect(ends).toEqual(clients.flatMap(() => [NAMES[0], NAMES.at(-1)]));
+  for (const each of clients) each.close();
+});
+
 test("pages are full, leave out hidden topics, and do not visit the other topics", async () => {
   const page = (topicName: string, responsePartitionLimit: number) =>
     client.call(PAGES, { topics: [], responsePartitionLimit, cursor: { topicName, partitionIndex: 0 } });
