@@ -3,6 +3,7 @@ import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
 import { SystemClock } from "../../io/clock.ts";
 import { hasPendingDials } from "../../io/runtime/dial.ts";
 import { DataDirectoryError, KafkaError, UsageError } from "../../core/model/errors.ts";
+import { WireError } from "../../core/wire/wire_error.ts";
 import { helpText, parseCommand } from "./command.ts";
 import type { Command, Flags, Terminal } from "./command.ts";
 import { errorLine, warningLine } from "./error_line.ts";
@@ -99,7 +100,8 @@ export function checkPaths(command: Command, flags: Flags, positionals: readonly
 /** What the world did, or the user: a line is all that helps. Anything else is a mistake of ours. */
 export function isForPeople(error: unknown): error is Error {
   return error instanceof UsageError || error instanceof DataDirectoryError ||
-    error instanceof KafkaError || error instanceof ConnectionLost || error instanceof OutputFailed;
+    error instanceof KafkaError || error instanceof ConnectionLost || error instanceof OutputFailed ||
+    (error instanceof WireError && error.code === "TOO_LARGE");
 }
 
 /**
