@@ -6,6 +6,7 @@ import * as unregistration from "../../engine/cluster/controller/plan_unregistra
 import * as registration from "../../engine/cluster/controller/registration.ts";
 import type { ClusterView } from "../../engine/cluster/controller/cluster_view.ts";
 import type { Plan, Steps } from "../../engine/cluster/metadata/plans/plan.ts";
+import * as configs from "../../engine/cluster/metadata/plans/plan_configs.ts";
 import * as partitions from "../../engine/cluster/metadata/plans/plan_partitions.ts";
 import * as deletion from "../../engine/cluster/metadata/plans/plan_topic_deletion.ts";
 import * as topics from "../../engine/cluster/metadata/plans/plan_topics.ts";
@@ -26,6 +27,8 @@ function recordsOf<Args extends unknown[]>(plan: (...args: Args) => Steps<unknow
 
 export const planCreateTopics = whole(topics.planCreateTopics);
 export const planCreatePartitions = whole(partitions.planCreatePartitions);
+export const planAlterConfigs = whole(configs.planAlterConfigs);
+export const planIncrementalAlterConfigs = whole(configs.planIncrementalAlterConfigs);
 export const planDeleteTopics = whole(deletion.planDeleteTopics);
 export const planReassignments = whole(reassignments.planReassignments);
 export const planElections = whole(reassignments.planElections);

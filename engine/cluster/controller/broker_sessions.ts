@@ -74,6 +74,8 @@ interface Session {
   epoch: number;
   isFenced: boolean;
   heardMs: MonotonicMs;
+  /** The latest heartbeat, while its response waits for a change. */
+  held: Heartbeat | null;
   metadataOffset: Offset;
   /** The metadata offset at which other brokers learn of the shutdown; null unless the broker is shutting down. */
   leavesAt: Offset | null;
@@ -105,7 +107,7 @@ export class BrokerSessions {
   /** Starts a session at registration or controller failover. With epoch -1 another process may register at once. */
   begin(brokerId: number, epoch: number, isFenced: boolean, nowMs: MonotonicMs): void {
     const metadataOffset = -1 as Offset;
-    this.#sessions.set(brokerId, { epoch, isFenced, heardMs: nowMs, metadataOffset, leavesAt: null });
+    this.#sessions.set(brokerId, { epoch, isFenced, heardMs: nowMs, held: null, metadataOffset, leavesAt: null });
   }
 
   backdate(brokerId: number, heardMs: MonotonicMs): void {
@@ -158,6 +160,18 @@ export class BrokerSessions {
     for (const session of this.#sessions.values()) session.heardMs = (session.heardMs + ms) as MonotonicMs;
   }
 
+  /** Kafka's brokers send no heartbeat until the last one has its response, so that wait is no silence of theirs. */
+  excuseHeld(nowMs: MonotonicMs): void {
+    for (const session of this.#sessions.values()) {
+      if (session.held !== null && nowMs - session.heardMs >= this.#timeoutMs / 4) session.heardMs = nowMs;
+    }
+  }
+
+  responded(heartbeat: Heartbeat): void {
+    const session = this.#sessions.get(heartbeat.brokerId);
+    if (session?.held === heartbeat) session.held = null;
+  }
+
   /** Returns the unfenced brokers whose sessions have timed out, longest silent first. */
   expired(nowMs: MonotonicMs): number[] {
     return [...this.#sessions]
@@ -190,6 +204,7 @@ export class BrokerSessions {
     const session = this.#sessions.get(brokerId)!;
     session.epoch = heartbeat.brokerEpoch;
     session.heardMs = context.nowMs;
+    session.held = heartbeat;
     session.metadataOffset = metadataOffset;
     const step = decide(HEARTBEAT_TABLE, {
       isFenced: session.isFenced,

@@ -185,6 +185,7 @@ export class Controller {
     this.#timers.push(
       clock.every(checkMs, () => {
         this.#compensateForStall(checkMs);
+        this.#sessions.excuseHeld(clock.monotonicMs());
         this.#fenceExpired();
         this.#watchNextExpiry();
         this.#resume();
@@ -283,6 +284,14 @@ export class Controller {
   }
 
   async heartbeat(heartbeat: Heartbeat): Promise<HeartbeatResponse> {
+    try {
+      return await this.#hear(heartbeat);
+    } finally {
+      this.#sessions.responded(heartbeat);
+    }
+  }
+
+  async #hear(heartbeat: Heartbeat): Promise<HeartbeatResponse> {
     const { clock, metadata } = this.#options;
     const { brokerId, metadataOffset } = heartbeat;
     const { epoch: registeredAt } = this.#requireBroker(brokerId, heartbeat.brokerEpoch);

@@ -3,6 +3,8 @@ import { ConfigSource } from "../../core/config/config_definition.ts";
 import type { MetadataImage } from "./image.ts";
 import { ConfigResourceType, METADATA_VERSION_FEATURE } from "./image.ts";
 import { NO_LEADER_CHANGE } from "./image_delta.ts";
+import { EMPTY_STEP, stepOf } from "./plans/plan.ts";
+import type { Steps } from "./plans/plan.ts";
 import { ELR_FEATURE, partitionVersion } from "./record_versions.ts";
 import type { MetadataRecord } from "./records.ts";
 import { configRecord } from "./configs/topic_configs.ts";
@@ -20,30 +22,31 @@ export function hasElr(image: MetadataImage): boolean {
 }
 
 /**
- * What goes with a change of min.insync.replicas, for one topic or (null) all. A leader may now commit
- * without the eligible replicas, so they are cleared. A partition that still commits nothing gets them back,
- * or it could only recover by an unclean election: one without a leader, or with fewer in sync than `minIsr`,
- * the topic's new value where it has its own.
+ * The records of a change of min.insync.replicas, for one topic or (null) all. A leader may then commit without the
+ * eligible replicas, so those are cleared first, in steps. Kafka's one record for this clears all of them. But a
+ * partition that still commits nothing needs them, or it could only recover by an unclean election: one without a
+ * leader, or with fewer in sync than `minIsr`, the topic's new value where it has its own.
  */
-export function clearElrRecords(
+export function* minIsrChange(
   image: MetadataImage,
-  topicName: string | null,
-  minIsr: number,
-): MetadataRecord[] {
-  const records: MetadataRecord[] = [{ kind: "clearElr", version: 0, value: { topicName: topicName ?? "" } }];
-  if (image.tally.withElr === 0) return records;
+  { minIsr, topicName }: { readonly minIsr: number; readonly topicName: string | null },
+  records: readonly MetadataRecord[],
+): Steps {
+  if (image.tally.withElr === 0) {
+    return yield stepOf(...records, { kind: "clearElr", version: 0, value: { topicName: topicName ?? "" } });
+  }
   const version = partitionVersion(image.features.get(METADATA_VERSION_FEATURE)!);
   for (const topic of topicName === null ? image.topics() : [image.topic(topicName)]) {
-    topic?.partitions.forEach((partition, partitionId) => {
+    for (const [partitionId, partition] of topic?.partitions.entries() ?? []) {
       const { eligibleLeaderReplicas, isr, lastKnownElr, leader, replicas } = partition;
       const mayCommit = leader >= 0 && isr.length >= Math.min(minIsr, replicas.length);
-      if (mayCommit || eligibleLeaderReplicas.length + lastKnownElr.length === 0) return;
-      const kept = { eligibleLeaderReplicas: [...eligibleLeaderReplicas], lastKnownElr: [...lastKnownElr] };
-      const value = { ...NO_CHANGE, ...kept, topicId: topic.id, partitionId };
-      records.push({ kind: "partitionChange", version, value });
-    });
+      if (!mayCommit || eligibleLeaderReplicas.length + lastKnownElr.length === 0) continue;
+      const value = { ...NO_CHANGE, eligibleLeaderReplicas: [], lastKnownElr: [], topicId: topic!.id, partitionId };
+      yield stepOf({ kind: "partitionChange", version, value });
+    }
+    yield EMPTY_STEP;
   }
-  return records;
+  yield stepOf(...records);
 }
 
 /**

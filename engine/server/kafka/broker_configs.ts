@@ -74,7 +74,7 @@ export function configRequest(call: NodeCall, frame: Frame, bodyAt: number): Con
     const request = decode(alterConfigsRequest, version, bytes, at, end);
     return without(
       request.resources,
-      (own) => planAlterConfigs(context, own).results,
+      (own) => [...planAlterConfigs(context, own)].flatMap(({ results }) => results),
       (resources) => encode(alterConfigsRequest, version, { ...request, resources }),
     );
   }
@@ -82,7 +82,7 @@ export function configRequest(call: NodeCall, frame: Frame, bodyAt: number): Con
     const request = decode(incrementalAlterConfigsRequest, version, bytes, at, end);
     return without(
       request.resources,
-      (own) => planIncrementalAlterConfigs(context, own).results,
+      (own) => [...planIncrementalAlterConfigs(context, own)].flatMap(({ results }) => results),
       (rest) => encode(incrementalAlterConfigsRequest, version, { ...request, resources: rest }),
     );
   }

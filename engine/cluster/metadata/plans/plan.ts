@@ -55,6 +55,16 @@ export function* atomicStep<Result>(planning: Iterator<unknown, Plan<Result>>): 
   yield step.value;
 }
 
+/** The results go with the last step, so they count as committed exactly if that is. */
+export function* withResults<Result>(steps: Steps, results: readonly Result[]): Steps<Result> {
+  let last = EMPTY_STEP;
+  for (const step of steps) {
+    if (last !== EMPTY_STEP || step === EMPTY_STEP) yield last;
+    last = step;
+  }
+  yield { records: last.records, results };
+}
+
 export function stepsOf<Result>(planned: Plan<Result> | Steps<Result>): Steps<Result> {
   return Symbol.iterator in planned ? planned : [planned];
 }

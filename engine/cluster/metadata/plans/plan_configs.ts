@@ -11,14 +11,14 @@ import {
 import { brokerChangesRefusal, brokerContradictionRefusal } from "../broker_changes.ts";
 import { clientMetricsRefusal } from "../configs/client_metrics_configs.ts";
 import { brokerNameRefusal } from "../configs/describe_configs.ts";
-import { MIN_ISR_CONFIG, clearElrRecords, hasElr } from "../eligible_leaders.ts";
+import { MIN_ISR_CONFIG, hasElr, minIsrChange } from "../eligible_leaders.ts";
 import { groupConfigsRefusal } from "../configs/group_configs.ts";
 import type { MetadataImage } from "../image.ts";
 import { ConfigResourceType } from "../image.ts";
 import { internalConfigRefusal } from "../internal_topics.ts";
 import { SCHEMAS_CONFIGS, isRegistryTopic, registryConfigRefusal } from "../registry_topic.ts";
-import type { Outcome, Plan, PlanContext } from "./plan.ts";
-import { DONE, Refusal, attempt, refused, separateDuplicates } from "./plan.ts";
+import type { Outcome, PlanContext, Steps } from "./plan.ts";
+import { DONE, Refusal, attempt, refused, separateDuplicates, stepOf, withResults } from "./plan.ts";
 import type { MetadataRecord } from "../records.ts";
 import { securityChangesRefusal } from "../security_changes.ts";
 import { configRecord, isOfOneTopic, ownTopicConfigs, topicConfigRecord } from "../configs/topic_configs.ts";
@@ -60,7 +60,7 @@ type Changes = ReadonlyMap<string, string | null>;
 export function planIncrementalAlterConfigs(
   context: PlanContext,
   resources: readonly IncrementalAlteration[],
-): Plan<AlteredResource> {
+): Steps<AlteredResource> {
   return planEach(context, resources, (resource, target) => {
     const nulls = resource.configs
       .filter(({ configOperation, value }) => configOperation !== AlterOperation.DELETE && value === null)
@@ -76,7 +76,7 @@ export function planIncrementalAlterConfigs(
 export function planAlterConfigs(
   context: PlanContext,
   resources: readonly FullAlteration[],
-): Plan<AlteredResource> {
+): Steps<AlteredResource> {
   return planEach(context, resources, (resource, target) => {
     checkNulls(resource.configs.filter(({ value }) => value === null).map((config) => config.name));
     const changes = new Map<string, string | null>();
@@ -141,19 +141,17 @@ export function resourceKey(
 
 type ReadChanges<Resource> = (resource: Resource, target: Target) => Changes;
 
-function planEach<Resource extends IncrementalAlteration | FullAlteration>(
+function* planEach<Resource extends IncrementalAlteration | FullAlteration>(
   context: PlanContext,
   resources: readonly Resource[],
   read: ReadChanges<Resource>,
-): Plan<AlteredResource> {
-  const records: MetadataRecord[] = [];
-  const results: AlteredResource[] = [];
+): Steps<AlteredResource> {
   const brokers = new Map<string, Values>();
   const { unique } = separateDuplicates(resources.map(resourceKey));
   for (const resource of resources) {
     const { resourceType, resourceName } = resource;
     if (!unique.has(resourceKey(resource))) {
-      results.push({ resourceType, resourceName, ...REPEATED });
+      yield { records: [], results: [{ resourceType, resourceName, ...REPEATED }] };
       continue;
     }
     const planned = attempt(() => {
@@ -162,10 +160,9 @@ function planEach<Resource extends IncrementalAlteration | FullAlteration>(
       const target = { resourceType, resourceName, values: valuesOf(context, resource), brokers };
       return planChanges(context, target, read(resource, target));
     });
-    if ("value" in planned) records.push(...planned.value);
-    results.push({ resourceType, resourceName, ...("refusal" in planned ? planned.refusal : DONE) });
+    const results = [{ resourceType, resourceName, ...("refusal" in planned ? planned.refusal : DONE) }];
+    yield* withResults("value" in planned ? planned.value : [], results);
   }
-  return { records, results };
 }
 
 /** The values set on the resource itself. Throws Refusal when there can be no such resource. */
@@ -194,7 +191,7 @@ function valuesOf({ image, config }: PlanContext, { resourceType, resourceName }
   }
 }
 
-function planChanges(context: PlanContext, target: Target, changes: Changes): MetadataRecord[] {
+function planChanges(context: PlanContext, target: Target, changes: Changes): Steps {
   const after = new Map(target.values);
   for (const [name, value] of changes) {
     if (value === null) after.delete(name);
@@ -207,9 +204,9 @@ function planChanges(context: PlanContext, target: Target, changes: Changes): Me
   const isAboutReplicas = isTopic || resourceType === ConfigResourceType.BROKER;
   if (isAboutReplicas && changes.has(MIN_ISR_CONFIG) && hasElr(context.image)) {
     const minIsr = isTopic ? Number(after.get(MIN_ISR_CONFIG) ?? 1) : 1;
-    return [...records, ...clearElrRecords(context.image, isTopic ? resourceName : null, minIsr)];
+    return minIsrChange(context.image, { minIsr, topicName: isTopic ? resourceName : null }, records);
   }
-  return records;
+  return [stepOf(...records)];
 }
 
 function plannedRecords(

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { Controller } from "../../../../engine/cluster/controller/controller.ts";
 import type { MetadataImage } from "../../../../engine/cluster/metadata/image.ts";
 import { KNOWN_FEATURES } from "../../../../engine/cluster/metadata/known_features.ts";
+import { planIncrementalAlterConfigs } from "../../../../engine/cluster/metadata/plans/plan_configs.ts";
 import { METADATA_SLICES } from "../../../../engine/cluster/metadata/slices.ts";
 import { BrokerConfig } from "../../../../engine/core/config/broker_config.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
@@ -148,6 +149,43 @@ test("a broker that returns during its fencing ends in service", async () => {
   expect([response!.isFenced, metadata.latest.brokers.get(1)!.fenced]).toEqual([false, false]);
   expect(leaders()).toEqual([2, 2, 3, 1, 1]);
 });
+
+test("a session does not expire while the controller holds the broker's heartbeat", async () => {
+  const { beat, live, metadata, turns } = active(START);
+  await live([2, 3], 10);
+  const commits = (metadata.uncommitted = []) as PromiseWithResolvers<void>[];
+  const response = beat(1);
+  await live([2, 3], 20);
+  metadata.uncommitted = null;
+  for (const commit of commits) commit.resolve();
+  await turns();
+  expect((await response)!.isFenced).toBe(false);
+  await live([2, 3], 9);
+  expect(metadata.latest.brokers.get(1)!.fenced).toBe(true);
+});
+
+test.each([0, 1, 2, 3])(
+  "a change of min.insync.replicas follows the ELRs that it clears, cut after %d",
+  async (cut) => {
+    const led = partition([1, 2, 3], { isr: [1], eligibleLeaderReplicas: [2] });
+    const offline = partition([1, 2, 3], { leader: -1, isr: [], eligibleLeaderReplicas: [2] });
+    const brokers = [broker(1), broker(2, { fenced: true }), broker(3, { fenced: true })];
+    const { controller, metadata, turns } = active(clusterImage({ brokers, partitions: [led, offline, led] }), cut);
+    const configs = [{ name: "min.insync.replicas", configOperation: 0, value: "1" }];
+    const written = controller.request((context) =>
+      planIncrementalAlterConfigs(context, [{ resourceType: 4, resourceName: "", configs }]),
+    );
+    await turns();
+    const { latest } = metadata;
+    const counts = latest.topic("t")!.partitions.map(({ eligibleLeaderReplicas }) => eligibleLeaderReplicas.length);
+    expect(counts).toEqual([cut > 0 ? 0 : 1, 1, cut > 1 ? 0 : 1]);
+    const isDone = cut === 3;
+    expect([latest.configs(4, "").has("min.insync.replicas"), (await written).committedResults]).toEqual([
+      isDone,
+      +isDone,
+    ]);
+  },
+);
 
 test("a stopping broker's partitions move with pauses, and it may stop when the others have seen the last", async () => {
   const { beat, clock, leaders, metadata, turns } = active(START);

@@ -3,16 +3,12 @@ import { describe, expect, test } from "bun:test";
 import { groupConfig } from "../../../../engine/cluster/metadata/configs/group_configs.ts";
 import type { MetadataImage } from "../../../../engine/cluster/metadata/image.ts";
 import { ConfigResourceType } from "../../../../engine/cluster/metadata/image.ts";
-import {
-  AlterOperation,
-  planAlterConfigs,
-  planIncrementalAlterConfigs,
-} from "../../../../engine/cluster/metadata/plans/plan_configs.ts";
+import { AlterOperation } from "../../../../engine/cluster/metadata/plans/plan_configs.ts";
 import { configRecord } from "../../../../engine/cluster/metadata/configs/topic_configs.ts";
 import { parseBrokerConfig } from "../../../../engine/core/config/broker_config.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { bootstrapped, planContext, replayed } from "../../../support/images.ts";
-import { planCreateTopics } from "../../../support/whole_plans.ts";
+import { planAlterConfigs, planCreateTopics, planIncrementalAlterConfigs } from "../../../support/whole_plans.ts";
 
 const { BROKER, GROUP, TOPIC } = ConfigResourceType;
 const { APPEND, DELETE, SET, SUBTRACT } = AlterOperation;

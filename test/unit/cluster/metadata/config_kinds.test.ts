@@ -5,10 +5,10 @@ import { groupConfig } from "../../../../engine/cluster/metadata/configs/group_c
 import type { MetadataImage } from "../../../../engine/cluster/metadata/image.ts";
 import { ConfigResourceType } from "../../../../engine/cluster/metadata/image.ts";
 import { metricsSubscription } from "../../../../engine/cluster/metadata/configs/client_metrics_configs.ts";
-import { planAlterConfigs, planIncrementalAlterConfigs } from "../../../../engine/cluster/metadata/plans/plan_configs.ts";
 import { BrokerConfig, parseBrokerConfig } from "../../../../engine/core/config/broker_config.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { bootstrapped, planContext, replayed } from "../../../support/images.ts";
+import { planAlterConfigs, planIncrementalAlterConfigs } from "../../../support/whole_plans.ts";
 
 const { BROKER, CLIENT_METRICS, GROUP } = ConfigResourceType;
 const EMPTY = bootstrapped().image;

@@ -1,11 +1,15 @@
 import { expect, test } from "bun:test";
 import { ConfigResourceType } from "../../../../engine/cluster/metadata/image.ts";
-import { planAlterConfigs } from "../../../../engine/cluster/metadata/plans/plan_configs.ts";
 import type { PlanContext } from "../../../../engine/cluster/metadata/plans/plan.ts";
 import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { bootstrapped, planContext, replayed } from "../../../support/images.ts";
-import { planCreatePartitions, planCreateTopics, planDeleteTopics } from "../../../support/whole_plans.ts";
+import {
+  planAlterConfigs,
+  planCreatePartitions,
+  planCreateTopics,
+  planDeleteTopics,
+} from "../../../support/whole_plans.ts";
 
 type Texts = Record<string, string>;
 const TIERING = { "remote.log.storage.system.enable": "true", "rsm.config.storage.root": "/remote" };

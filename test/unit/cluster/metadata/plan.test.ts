@@ -7,13 +7,13 @@ import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { describeResource } from "../../../../engine/cluster/metadata/configs/describe_configs.ts";
 import { ConfigResourceType } from "../../../../engine/cluster/metadata/image.ts";
 import type { MetadataImage } from "../../../../engine/cluster/metadata/image.ts";
-import { AlterOperation, planAlterConfigs, planIncrementalAlterConfigs } from "../../../../engine/cluster/metadata/plans/plan_configs.ts";
+import { AlterOperation } from "../../../../engine/cluster/metadata/plans/plan_configs.ts";
 import { planProducerIds } from "../../../../engine/cluster/metadata/plans/plan_producer_ids.ts";
 import { planStop } from "../../../../engine/cluster/metadata/plans/plan_broker.ts";
 import type { TopicRequest } from "../../../../engine/cluster/metadata/plans/plan_topics.ts";
 import { ownTopicConfigs, orphanedConfigRecords } from "../../../../engine/cluster/metadata/configs/topic_configs.ts";
 import { DIRECTORY_ID, NODE_ID, bootstrapped, numberedId, planContext, replayed } from "../../../support/images.ts";
-import { planCreatePartitions, planCreateTopics, planDeleteTopics } from "../../../support/whole_plans.ts";
+import { planAlterConfigs, planCreatePartitions, planCreateTopics, planDeleteTopics, planIncrementalAlterConfigs } from "../../../support/whole_plans.ts";
 
 const topic = (name: string, more: Partial<TopicRequest> = {}): TopicRequest =>
   ({ name, numPartitions: 1, replicationFactor: 1, assignments: [], configs: [], ...more });

@@ -10,14 +10,13 @@ import type { LeaderEpoch, Offset, TimestampMs } from "../../../../engine/core/m
 import type { MetadataImage } from "../../../../engine/cluster/metadata/image.ts";
 import { EMPTY_IMAGE } from "../../../../engine/cluster/metadata/image.ts";
 import { planStart, planStop } from "../../../../engine/cluster/metadata/plans/plan_broker.ts";
-import { planAlterConfigs, planIncrementalAlterConfigs } from "../../../../engine/cluster/metadata/plans/plan_configs.ts";
 import { planProducerIds } from "../../../../engine/cluster/metadata/plans/plan_producer_ids.ts";
 import { decodeMetadataRecord, encodeMetadataRecord } from "../../../../engine/cluster/metadata/records.ts";
 import type { MetadataRecord } from "../../../../engine/cluster/metadata/records.ts";
 import { decodeSnapshot } from "../../../../engine/cluster/metadata/log/snapshot.ts";
 import { crc32cBitwise } from "../../../support/crc32c_bitwise.ts";
 import { DIRECTORY_ID, NODE_ID, bootstrapped, contentOf, imageSnapshot, numberedId, planContext, replayed } from "../../../support/images.ts";
-import { planCreatePartitions, planCreateTopics, planDeleteTopics } from "../../../support/whole_plans.ts";
+import { planAlterConfigs, planCreatePartitions, planCreateTopics, planDeleteTopics, planIncrementalAlterConfigs } from "../../../support/whole_plans.ts";
 
 /** mulberry32: small, and the same everywhere. */
 function randomOf(seed: number): (bound: number) => number {
