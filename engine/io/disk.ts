@@ -257,7 +257,7 @@ export interface DiskFile extends FileReader {
   removeSoon(): Soon<void>;
   /** The same off the loop: to find a name may wait for the device while its directory is written back. */
   removeLater(): Promise<void>;
-  /** Among many open files, closes the descriptor unless it is in use or has unsynced writes. The next use reopens it. */
+  /** Among many open files, closes the descriptor unless it is in use or has unsynced writes. A use reopens it. */
   closeIdle(): void;
   /**
    * Lets the descriptor go (after pending promises and borrows). The handle must not be used again, but by

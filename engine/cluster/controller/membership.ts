@@ -128,7 +128,7 @@ export function replaceIncarnation(
   wasClean: boolean,
   hasReported: (brokerId: number) => boolean = () => true,
 ): Steps {
-  if (view.image.tally.replicasOn(brokerId) === 0) return [];
+  if (view.image.tally.electableOn(brokerId) === 0) return [];
   const after = view.without(brokerId);
   if (wasClean) {
     return changes(

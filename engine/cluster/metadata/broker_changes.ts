@@ -62,7 +62,9 @@ export function brokerChangesRefusal(
   if (resourceName === "" && single !== "") {
     return invalid(`Set these for one broker, not for all: [${single}]`);
   }
-  if (resourceName !== "" && set.has("max.partitions")) return invalid("Set max.partitions for all brokers, not for one");
+  if (resourceName !== "" && set.has("max.partitions")) {
+    return invalid("Set max.partitions for all brokers, not for one");
+  }
   for (const { name, value, definition } of known) {
     // The broker that has passed it on to this controller knows whether it can: those of Kafka can.
     if (name === "cordoned.log.dirs" && resourceName !== String(config.nodeId)) continue;

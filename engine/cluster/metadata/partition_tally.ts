@@ -2,6 +2,7 @@
 interface Counted {
   readonly leader: number;
   readonly replicas: readonly number[];
+  readonly isr: readonly number[];
   readonly addingReplicas: readonly number[];
   readonly removingReplicas: readonly number[];
   readonly eligibleLeaderReplicas: readonly number[];
@@ -18,6 +19,7 @@ const NOBODY = -1;
 export class PartitionTally {
   readonly #replicas: Map<number, number>;
   readonly #leaders: Map<number, number>;
+  readonly #electable: Map<number, number>;
   #reassigning: number;
   #unpreferred: number;
   #withElr: number;
@@ -25,6 +27,7 @@ export class PartitionTally {
   constructor(base: PartitionTally | null) {
     this.#replicas = new Map(base === null ? [] : base.#replicas);
     this.#leaders = new Map(base === null ? [] : base.#leaders);
+    this.#electable = new Map(base === null ? [] : base.#electable);
     this.#reassigning = base?.reassigning ?? 0;
     this.#unpreferred = base?.unpreferred ?? 0;
     this.#withElr = base?.withElr ?? 0;
@@ -36,6 +39,11 @@ export class PartitionTally {
 
   ledBy(brokerId: number): number {
     return this.#leaders.get(brokerId) ?? 0;
+  }
+
+  /** Partitions that have the broker in their ISR or among their eligible leader replicas. */
+  electableOn(brokerId: number): number {
+    return this.#electable.get(brokerId) ?? 0;
   }
 
   get leaderless(): number {
@@ -73,6 +81,8 @@ export class PartitionTally {
     const { addingReplicas, eligibleLeaderReplicas, lastKnownElr, leader, removingReplicas, replicas } = partition;
     if (eligibleLeaderReplicas.length + lastKnownElr.length > 0) this.#withElr += sign;
     if (hasMoved) for (const id of replicas) this.#replicas.set(id, this.replicasOn(id) + sign);
+    for (const id of partition.isr) this.#electable.set(id, this.electableOn(id) + sign);
+    for (const id of eligibleLeaderReplicas) this.#electable.set(id, this.electableOn(id) + sign);
     this.#leaders.set(leader, this.ledBy(leader) + sign);
     if (addingReplicas.length + removingReplicas.length > 0) this.#reassigning += sign;
     if (leader !== replicas[0]) this.#unpreferred += sign;

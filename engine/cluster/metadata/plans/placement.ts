@@ -32,9 +32,15 @@ export function placeReplicas(
   const room = new Map(all.map(({ id }) => [id, budget.roomOn(id)]));
   const newPlacer = (): ReplicaPlacer => {
     const withRoom = all.filter(({ id }) => room.get(id)! > 0);
-    const isEnough = withRoom.length === all.length || (withRoom.some(isActive) && spreadsAsWell(withRoom, all, factor));
+    const isEnough =
+      withRoom.length === all.length || (withRoom.some(isActive) && spreadsAsWell(withRoom, all, factor));
     const brokers = isEnough ? withRoom : all;
-    const usable = brokers.map((one) => ({ id: one.id, rack: one.rack, machine: machineOf(one), isFenced: one.fenced }));
+    const usable = brokers.map((one) => ({
+      id: one.id,
+      rack: one.rack,
+      machine: machineOf(one),
+      isFenced: one.fenced,
+    }));
     return new ReplicaPlacer(usable, below);
   };
   let placer = newPlacer();

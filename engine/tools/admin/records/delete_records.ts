@@ -62,7 +62,8 @@ async function deleteRecords(cluster: Cluster, flags: Flags, terminal: Terminal)
   }
   const lines = cuts.map(({ partition, topic }) => {
     const { errorCode, lowWatermark } = outcomes.get(`${topic}-${partition}`)!;
-    const text = errorCode === ErrorCode.NONE ? `low_watermark: ${lowWatermark}` : `error: ${findErrorMessage(errorCode)}`;
+    const text =
+      errorCode === ErrorCode.NONE ? `low_watermark: ${lowWatermark}` : `error: ${findErrorMessage(errorCode)}`;
     return `partition: ${topic}-${partition}\t${text}\n`;
   });
   terminal.out(`Records delete operation completed:\n${lines.join("")}`);

@@ -24,3 +24,14 @@ test("the tally follows new, changed and deleted partitions, and leaves earlier 
     { replicas: [0, 0], led: [0, 0], leaderless: 0, reassigning: 0, unpreferred: 0, withElr: 0 },
   ]);
 });
+
+test("a broker is electable where it is in the ISR or among the eligible leader replicas", () => {
+  const created = clusterImage({ brokers: [1, 2, 3].map((id) => broker(id)), partitions: [partition([1, 2, 3])] });
+  const shrunk = replayed(created, [
+    partitionRecord(TOPIC_ID, 0, partition([1, 2, 3], { isr: [1], eligibleLeaderReplicas: [2] }), 30),
+  ]);
+  expect([created, shrunk].map(({ tally }) => [1, 2, 3].map((id) => tally.electableOn(id)))).toEqual([
+    [1, 1, 1],
+    [1, 1, 0],
+  ]);
+});
