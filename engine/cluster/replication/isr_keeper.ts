@@ -22,6 +22,8 @@ export interface IsrKeeperOptions {
 const RETRY_MS = 500;
 /** One sick broker can change every ISR, and the first of them should not wait for the last. */
 const PROPOSALS_MAX = 1_000;
+/** A follower's first fetch makes every partition due, also those whose ISR stays as it is. */
+const LOOKS_PER_TURN = 2_000;
 
 /** These mean that the partition has changed on the controller. A retry would fail until the new metadata arrives. */
 const OVERTAKEN: ReadonlySet<ErrorCode> = new Set([
@@ -104,12 +106,15 @@ export class IsrKeeper {
     await Promise.resolve(); // batches the other partitions of the same fetch
     while (this.#due.size > 0 && !this.#lifetime.isStopped) {
       const asked: PendingProposal[] = [];
+      let looks = 0;
       for (const partition of this.#due) {
         this.#due.delete(partition);
         const pending = proposalOf(partition);
-        if (pending !== null && asked.push(pending) === PROPOSALS_MAX) break;
+        if (pending !== null) asked.push(pending);
+        if (asked.length === PROPOSALS_MAX || ++looks === LOOKS_PER_TURN) break;
       }
       if (asked.length > 0) await this.#alter(asked);
+      else if (this.#due.size > 0) await this.#lifetime.sleep(0);
     }
     this.#isSending = false;
   }
