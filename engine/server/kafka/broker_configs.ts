@@ -45,6 +45,7 @@ export function configRequest(call: NodeCall, frame: Frame, bodyAt: number): Con
   const context = {
     image: store.image,
     config: store.config,
+    validatesOnly: true,
     newId: () => random.uuid(),
     below: (bound: number) => random.below(bound),
     tryTls: (settings: TlsSettings, change?: PeerChange) => tryOnListener(call, settings, change),

@@ -22,6 +22,8 @@ export interface PlanContext {
   readonly below: Below;
   /** Why this node cannot use these stores, or null. Absent: the plan is not for the node that would. */
   readonly tryTls?: (settings: TlsSettings, change?: PeerChange) => string | null;
+  /** The caller reads only the results, so a plan may leave out the steps that cannot change them. */
+  readonly validatesOnly?: boolean;
   /** Absent on a single node. */
   readonly logsOf?: LogsOf;
   readonly isSick?: (brokerId: number) => boolean;

@@ -198,6 +198,7 @@ function planChanges(context: PlanContext, target: Target, changes: Changes): St
     else after.set(name, value);
   }
   const records = plannedRecords(context, target, changes, after);
+  if (context.validatesOnly === true) return [];
   const { resourceName, resourceType } = target;
   const isTopic = resourceType === ConfigResourceType.TOPIC;
   // No group has it, and to take it back there changes nothing: each such record goes over all topics.

@@ -187,6 +187,16 @@ test.each([0, 1, 2, 3])(
   },
 );
 
+test("a broker that validates a change of min.insync.replicas visits no partition", () => {
+  const led = partition([1, 2, 3], { isr: [1], eligibleLeaderReplicas: [2] });
+  const image = clusterImage({ brokers: [broker(1), broker(2), broker(3)], partitions: [led, led] });
+  const config = BrokerConfig.defaults();
+  const context = { image, config, newId: () => SPARE, below: () => 0, validatesOnly: true };
+  const configs = [{ name: "min.insync.replicas", configOperation: 0, value: "1" }];
+  const steps = [...planIncrementalAlterConfigs(context, [{ resourceType: 4, resourceName: "", configs }])];
+  expect(steps).toMatchObject([{ records: [], results: [{ errorCode: ErrorCode.NONE }] }]);
+});
+
 test("a stopping broker's partitions move with pauses, and it may stop when the others have seen the last", async () => {
   const { beat, clock, leaders, metadata, turns } = active(START);
   await Promise.all([beat(1, { wantsShutdown: true }), turns()]);
