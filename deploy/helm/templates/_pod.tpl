@@ -105,6 +105,10 @@ containers:
       failureThreshold: 12
     readinessProbe:
       httpGet: { port: metrics, path: "/readyz{{ if .Values.rollingUpdate.strictReadiness }}?strict{{ end }}" }
+      {{- if semverCompare "<1.34.0-0" .Capabilities.KubeVersion.Version }}
+      # These versions ignore minReadySeconds when they update a parallel StatefulSet, so the probe makes the pause.
+      initialDelaySeconds: {{ .Values.rollingUpdate.minReadySeconds }}
+      {{- end }}
       periodSeconds: 2
       timeoutSeconds: 3
       failureThreshold: 1

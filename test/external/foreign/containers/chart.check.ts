@@ -122,6 +122,17 @@ describe.skipIf(WHY_NOT !== null)("the Helm chart", () => {
     });
   });
 
+  test.each([
+    ["1.27.0", 35],
+    ["v1.33.4-eks-1", 35],
+    ["1.34.0", undefined],
+  ])("in Kubernetes %s the readiness probe begins after %p s", async (version, seconds) => {
+    const flags = ["--set=image.repository=r", `--kube-version=${version}`];
+    const set = objectsOf(await run([helm, "template", "log", CHART, ...flags]))["StatefulSet log-millrace"];
+    const { spec } = set as { spec: { template: { spec: { containers: { readinessProbe: object }[] } } } };
+    expect(Reflect.get(spec.template.spec.containers[0]!.readinessProbe, "initialDelaySeconds")).toBe(seconds);
+  });
+
   test("a paused update replaces no pod", async () => {
     expect((await render("rollingUpdate.paused=true"))["StatefulSet log-millrace"]).toHaveProperty(
       "spec.updateStrategy",
