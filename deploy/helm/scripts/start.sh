@@ -53,7 +53,8 @@ fi
 if [[ $(</etc/millrace/config/maintenance) == *" $id "* ]]; then
   echo "millrace: this pod is in maintenance, and starts no node"
   BUN_BE_BUN=1 exec millrace -e 'process.on("SIGTERM", () => process.exit());
-    Bun.serve({ port: 9644, fetch: ({ url }) => new Response("maintenance", { status: url.endsWith("/livez") ? 200 : 503 }) });'
+    const fetch = ({ url }) => new Response("maintenance", { status: url.endsWith("/livez") ? 200 : 503 });
+    try { Bun.serve({ hostname: "::", port: 9644, fetch }); } catch { Bun.serve({ port: 9644, fetch }); }'
 fi
 
 # Volumes outlive a release. Under other voters, brokers' outdated copies of the metadata could win an election.

@@ -49,6 +49,7 @@ export function serveHttp(net: Net, options: HttpOptions): Listener {
   const listener = net.listen({
     host,
     port,
+    withIpv6: true,
     ...(tls !== undefined && { tls }),
     buffers: SYSTEM_BUFFERS,
     accept: (socket) => {

@@ -2,6 +2,8 @@
 import { afterEach, expect, mock, spyOn, test } from "bun:test";
 import { networkInterfaces } from "node:os";
 import { Client } from "../../../engine/cluster/client/client.ts";
+import { newNet } from "../../../engine/embed/testing/test_nodes.ts";
+import { serveHttp } from "../../../engine/server/net/http.ts";
 import { startTestBroker } from "../../support/broker/harness.ts";
 import type { TestBroker } from "../../support/broker/harness.ts";
 import { freePort } from "../../support/programs/process.ts";
@@ -38,6 +40,14 @@ test("0.0.0.0 binds both families, and the start says so", async () => {
   running = await startTestBroker({ logger, properties: { listeners: "PLAINTEXT://0.0.0.0:0" } });
   expect(asked).toEqual(["::"]);
   expect(lines).toContain("0.0.0.0 serves IPv6 too, as in Kafka");
+});
+
+test("0.0.0.0 binds both families for an HTTP port too", async () => {
+  running = await startTestBroker();
+  const [asked, respond] = [binding(true), () => ({ status: "200 OK", headers: {}, body: "" })];
+  const limits = { headBytesMax: 1_024, bodyBytesMax: 0, connectionsMax: 1 };
+  serveHttp(newNet(), { ...limits, host: "0.0.0.0", port: 0, respond }).stop();
+  expect(asked).toEqual(["::"]);
 });
 
 test.each(["", "0.0.0.0"])("the host %j works on a kernel without IPv6", async (host) => {
