@@ -7,6 +7,7 @@ import type { BrokerConfigDefinition, BrokerConfigRest } from "./broker_config_d
 import { inertBrokerConfigs, listenerSettingOf } from "./broker_config_inert.ts";
 import { LONG_MAX_TEXT, atLeast, listOf } from "./config_definition.ts";
 import type { ConfigType } from "./config_definition.ts";
+import { DEAD_LETTER_CONFIGS } from "./dead_letter_config.ts";
 import { QUOTA_CONFIGS } from "./broker_config_quotas.ts";
 import { MACHINE_CONFIGS } from "./machine_config.ts";
 import { PARTITION_LIMIT_CONFIGS } from "./partition_limits.ts";
@@ -38,6 +39,7 @@ const DEFINITIONS = [
   ...AUTHORIZER_CONFIGS,
   ...CLEANER_CONFIGS,
   ...COORDINATOR_CONFIGS,
+  ...DEAD_LETTER_CONFIGS,
   ...DISK_CONFIGS,
   ...MEMORY_CONFIGS,
   ...QUOTA_CONFIGS,

@@ -8,6 +8,7 @@ import {
   oneOf,
   parseConfigValue,
 } from "./config_definition.ts";
+import { DEAD_LETTER_TOPIC_CONFIG } from "./dead_letter_config.ts";
 import { BATCH_CHECK_CONFIG } from "./log_config.ts";
 import type {
   BatchCheck,
@@ -117,6 +118,8 @@ const DEFINITIONS: readonly TopicConfigDefinition[] = [
   define("delete.retention.ms", "long", "86400000", COMPACTION,
     "How long a tombstone in a compacted topic stays readable, in milliseconds.",
     { check: atLeast(0), synonyms: [broker("log.cleaner.delete.retention.ms")] }),
+  define(DEAD_LETTER_TOPIC_CONFIG, "boolean", "false", "share groups",
+    "Allow share groups to use this topic as their dead-letter queue."),
   define("file.delete.delay.ms", "long", "60000", "log segment deletion",
     "How long a removed segment's files stay on disk before they are deleted, in milliseconds.",
     { check: atLeast(0), synonyms: [broker("log.segment.delete.delay.ms")] }),

@@ -142,6 +142,9 @@ declare const ErrorCode: {
     readonly STREAMS_INVALID_TOPOLOGY_EPOCH: 131;
     readonly STREAMS_TOPOLOGY_FENCED: 132;
     readonly SHARE_SESSION_LIMIT_REACHED: 133;
+    readonly GROUP_DELETION_FAILED: 134;
+    readonly STREAMS_TOPOLOGY_DESCRIPTION_UPDATE_FAILED: 135;
+    readonly CONTROLLER_ID_NOT_REGISTERED: 136;
 };
 
 type ErrorCode = (typeof ErrorCode)[keyof typeof ErrorCode];

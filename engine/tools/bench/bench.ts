@@ -44,7 +44,7 @@ LOAD: produce   maximum produce throughput (closed loop, 256 KiB batches)
 compare A B: alternates short runs (slices) on two brokers, and reports the median ratio with its 95%
 confidence interval. A and B are addresses, or these brokers, started locally with matching settings:
       millrace                this program
-      kafka                   Apache Kafka 4.3.1; needs Java, and Maven to download it (or --kafka-libs)
+      kafka                   Apache Kafka 4.4.0; needs Java, and Maven to download it (or --kafka-libs)
       kfake, kfake-memory     franz-go's broker, on disk or in memory; needs Go to build it once
 If a C compiler is available, a minimal C server runs as a baseline ("floor" in the report). Each slice
 lasts 2s after 0.5s of warm-up. --flush defaults to os, or to commit for the durable load.

@@ -4,7 +4,7 @@ import { formatProperties } from "../../core/config/properties.ts";
 import { MATCHED_PROPERTIES, runToEnd, startBroker } from "./started_broker.ts";
 import type { Side, StartOptions } from "./started_broker.ts";
 
-export const KAFKA_VERSION = "4.3.1";
+export const KAFKA_VERSION = "4.4.0";
 export const KAFKA_JAVA = ["-Xms1G", "-Xmx1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20"];
 /** Kafka's own default; any will do for one run. */
 export const KAFKA_CLUSTER_ID = "bWlsbHJhY2UtYmVuY2gtMQ";

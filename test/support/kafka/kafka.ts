@@ -1,5 +1,5 @@
 /**
- * Apache Kafka 4.3.1 as a peer: fetched from Maven Central into a cache, formatted, started on a
+ * Apache Kafka 4.4.0 as a peer: fetched from Maven Central into a cache, formatted, started on a
  * data directory (its own or one of ours), stopped or killed, and asked through its own tools.
  */
 import {
