@@ -108,6 +108,7 @@ export class ControllerNode {
       rewound: new RewoundMark(environment.disk, dir),
       isClone: () => quorum.holder.isClone,
       missesObserver: (brokerId) => quorum.missesObserver(brokerId),
+      isVoter: (nodeId) => quorum.controllers.has(nodeId),
       begun: () => watch.lookAtAll(),
       settings: {
         sessionMs: memberNumber(config, "broker.session.timeout.ms"),

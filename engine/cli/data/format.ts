@@ -19,8 +19,8 @@ import { warningLine } from "../../tools/shell/error_line.ts";
 import { isScram, scramCredential } from "../../tools/shell/scram_text.ts";
 import { checkDirectoryNames, readServerConfig } from "../../tools/shell/server_properties.ts";
 import { systemReason } from "../../tools/shell/system_reason.ts";
-import { metadataVersionName } from "../../tools/shell/metadata_versions.ts";
-import { METADATA_VERSION_LATEST } from "../../cluster/metadata/record_versions.ts";
+import { metadataVersionName, releaseLevel } from "../../tools/shell/metadata_versions.ts";
+import { METADATA_VERSION_DEFAULT } from "../../cluster/metadata/record_versions.ts";
 import { formatFurtherDirectories } from "./format_further.ts";
 
 export const formatCommand: Command = {
@@ -43,6 +43,12 @@ export const formatCommand: Command = {
       help: "initial voters of a dynamic quorum, the same on each: ID@HOST:PORT:DIRECTORY-ID,...",
     },
     "no-initial-controllers": { kind: "switch", short: "N", help: "this node joins an existing dynamic quorum" },
+    "release-version": {
+      kind: "text",
+      short: "r",
+      value: "VERSION",
+      help: "start a new cluster with the features of Kafka 4.3 (the default) or 4.4",
+    },
     "add-scram": {
       kind: "list",
       short: "S",
@@ -77,6 +83,9 @@ function format(flags: Flags, positionals: readonly string[], terminal: Terminal
     throw new UsageError("--cluster-id is missing: give the id of the cluster that the node is for");
   }
   const records = flags.list("add-scram").map(scramRecordOf);
+  const release = flags.text("release-version");
+  const metadataVersion =
+    release === undefined ? METADATA_VERSION_DEFAULT : releaseLevel(release, METADATA_VERSION_DEFAULT);
   const random = new SystemRandom();
   const choice = {
     standalone: flags.switch("standalone"),
@@ -111,14 +120,14 @@ function format(flags: Flags, positionals: readonly string[], terminal: Terminal
     // The first directory holds the metadata log and its bootstrap records.
     const made =
       at === 0 || ofCluster === null
-        ? formatDirectory({ ...parts, ...ofVoters, disk, dir, clusterId: ofCluster, records })
+        ? formatDirectory({ ...parts, ...ofVoters, disk, dir, clusterId: ofCluster, records, metadataVersion })
         : formatFurther({ ...parts, disk, dir, clusterId: ofCluster });
     ofCluster = made.clusterId;
     const hasVoters = choice.standalone || choice.initialControllers !== null;
     const kind = at > 0 ? "data" : hasVoters ? "dynamic metadata voter" : "metadata";
     terminal.out(
       isScript
-        ? `Formatting ${kind} directory ${dir} with metadata.version ${metadataVersionName(METADATA_VERSION_LATEST)}.\n`
+        ? `Formatting ${kind} directory ${dir} with metadata.version ${metadataVersionName(metadataVersion)}.\n`
         : `formatted ${dir} for node ${made.nodeId} of cluster ${made.clusterId}\n`,
     );
   }

@@ -13,7 +13,7 @@ import { clientPropertiesOf, connector, isBrokerDown } from "./script_connection
 import { SCRIPTS } from "./scripts.ts";
 
 /** The release whose scripts these match. */
-const KAFKA_RELEASE = "4.3.1";
+const KAFKA_RELEASE = "4.4.0";
 
 /** The default of the Java admin client's default.api.timeout.ms. */
 const CONNECT_MS = 60_000;

@@ -116,7 +116,6 @@ export const SCRIPTS: ReadonlyMap<string, Script> = new Map(
       flags: BOOTSTRAP_CONTROLLER,
       refused: {
         metadata: "write --feature metadata.version=VERSION",
-        "release-version": "name each feature, as in --feature metadata.version=4.3",
         unsafe: "leave it out; a downgrade that could lose metadata is never made",
         "node-id": "give that node's address as --bootstrap-server",
       },

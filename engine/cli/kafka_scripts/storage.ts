@@ -1,12 +1,10 @@
 import { existsSync } from "node:fs";
 import { newDirectoryId } from "../../cluster/metadata/log/format.ts";
-import { METADATA_VERSION_LATEST } from "../../cluster/metadata/record_versions.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { SystemRandom } from "../../io/random.ts";
 import { formatCommand } from "../data/format.ts";
 import { directoriesOf, metaOf } from "../../tools/shell/node_directory.ts";
 import type { Command, Flags, Terminal } from "../../tools/shell/command.ts";
-import { metadataLevel, metadataVersionName } from "../../tools/shell/metadata_versions.ts";
 import { readServerConfig } from "../../tools/shell/server_properties.ts";
 
 /** `kafka-storage`: `millrace format`, and the two subcommands that scripts run before it. */
@@ -14,10 +12,7 @@ export const storageTool: Command = {
   name: "format",
   summary: "Format or describe the data directories of a node; generate a cluster ID.",
   positionals: "format | info | random-uuid",
-  flags: {
-    ...formatCommand.flags,
-    "release-version": { kind: "text", short: "r", value: "VERSION", help: "only the latest is supported" },
-  },
+  flags: formatCommand.flags,
   async run(flags, words, terminal) {
     switch (words.join(" ")) {
       case "random-uuid":
@@ -26,19 +21,12 @@ export const storageTool: Command = {
       case "info":
         return info(flags, terminal);
       case "format":
-        checkRelease(flags.text("release-version"));
         return formatCommand.run(flags, [], terminal);
       default:
         throw new UsageError("give one of format, info and random-uuid");
     }
   },
 };
-
-function checkRelease(release: string | undefined): void {
-  if (release === undefined || metadataLevel(release) === METADATA_VERSION_LATEST) return;
-  const latest = metadataVersionName(METADATA_VERSION_LATEST);
-  throw new UsageError(`--release-version ${release}: a new directory gets ${latest}: leave the flag out`);
-}
 
 function info(flags: Flags, terminal: Terminal): number {
   const directories = directoriesOf(readServerConfig(flags.required("config", "the server.properties of the node")));

@@ -72,6 +72,8 @@ export interface ControllerOptions {
   readonly ownBrokerId?: number | null;
   /** See MetadataQuorum. Absent: never. */
   readonly missesObserver?: (brokerId: number) => boolean;
+  /** Absent: every registered controller counts as one. */
+  readonly isVoter?: (nodeId: number) => boolean;
   /** See rewound.ts. Absent: 0. */
   readonly producerIdFloor?: number;
 }
@@ -236,6 +238,7 @@ export class Controller {
       tryTls,
       logsOf: this.#logs.at(image, this.#options.clock.monotonicMs()),
       isSick: (id) => this.#sick.has(id),
+      isVoter: this.#options.isVoter,
     });
     for (const step of stepsOf(planned)) {
       for (const record of step.records) {

@@ -36,6 +36,7 @@ export interface ControllerRoleOptions {
   readonly isClone: () => boolean;
   /** See MetadataQuorum. */
   readonly missesObserver: (brokerId: number) => boolean;
+  readonly isVoter: (nodeId: number) => boolean;
   /** This node has become the active controller. */
   readonly begun: () => void;
 }

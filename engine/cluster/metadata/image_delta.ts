@@ -81,6 +81,7 @@ export class ImageDelta {
       case "fenceBroker": return this.#editBroker(record.value.id, { fenced: true });
       case "unfenceBroker": return this.#editBroker(record.value.id, { fenced: false });
       case "registerController": return this.#registerController(record.value);
+      case "unregisterController": return void this.#controllers.delete(record.value.controllerId);
       case "noOp":
       case "beginTransaction":
       case "endTransaction":

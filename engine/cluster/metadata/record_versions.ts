@@ -3,8 +3,10 @@
  * version than the finalized level would stop an older Kafka of the cluster (KIP-584).
  */
 
-/** 4.3-IV0: the level that a new directory is formatted with, and the highest that is understood. */
-export const METADATA_VERSION_LATEST = 30;
+/** 4.4-IV2: the highest level that is understood. */
+export const METADATA_VERSION_LATEST = 33;
+/** 4.3-IV0: the level of a new directory, which Kafka 4.3 and every earlier release of Millrace can open. */
+export const METADATA_VERSION_DEFAULT = 30;
 /** 3.3-IV3: what Kafka 4 needs at least. */
 export const METADATA_VERSION_MIN = 7;
 
@@ -22,9 +24,10 @@ export const ELR_VERSION_LATEST = 1;
 /** What the lowest metadata.version for it is. */
 export const ELR_METADATA_VERSION_MIN = 23;
 
-/** With level 1 there are share groups (KIP-932). */
+/** With level 1 there are share groups (KIP-932), and with level 2 their dead-letter queues (KIP-1191). */
 export const SHARE_VERSION_FEATURE = "share.version";
-export const SHARE_VERSION_LATEST = 1;
+export const SHARE_VERSION_LATEST = 2;
+export const DEAD_LETTER_SHARE_VERSION = 2;
 
 /** With level 1 there are groups of Kafka Streams' own protocol (KIP-1071). */
 export const STREAMS_VERSION_FEATURE = "streams.version";
@@ -45,7 +48,7 @@ export const SERVED_FEATURES: ReadonlyMap<string, { readonly min: number; readon
   ]);
 
 /** Levels that brought records, or versions of records, which the level before does not know. */
-const LEVELS_OF_NEW_RECORDS: ReadonlySet<number> = new Set([7, 8, 11, 13, 14, 15, 17, 23, 30]);
+const LEVELS_OF_NEW_RECORDS: ReadonlySet<number> = new Set([7, 8, 11, 13, 14, 15, 17, 23, 30, 32, 33]);
 
 /** Whether what `higher` may have written could be unknown to `lower`. */
 export function changesMetadata(lower: number, higher: number): boolean {
@@ -59,7 +62,9 @@ const VERSION_3_4_IV0 = 8;
 const VERSION_3_7_IV0 = 15;
 const VERSION_3_7_IV2 = 17;
 const VERSION_4_0_IV1 = 23;
-const VERSION_4_3_IV0 = METADATA_VERSION_LATEST;
+const VERSION_4_3_IV0 = 30;
+const VERSION_4_4_IV1 = 32;
+const VERSION_4_4_IV2 = 33;
 
 export function registerBrokerVersion(metadataVersion: number): number {
   if (metadataVersion >= VERSION_4_3_IV0) return 4;
@@ -81,6 +86,16 @@ export function partitionVersion(metadataVersion: number): number {
 /** KIP-919: RegisterControllerRecord. */
 export function allowsControllerRegistration(metadataVersion: number): boolean {
   return metadataVersion >= VERSION_3_7_IV0;
+}
+
+/** KIP-1312: UnregisterControllerRecord. */
+export function allowsControllerUnregistration(metadataVersion: number): boolean {
+  return metadataVersion >= VERSION_4_4_IV2;
+}
+
+/** KIP-1276: the host of an ACL may be a CIDR range. */
+export function allowsCidrAcls(metadataVersion: number): boolean {
+  return metadataVersion >= VERSION_4_4_IV1;
 }
 
 /** KIP-858: brokers register their log directories, and partitions name those of their replicas. */

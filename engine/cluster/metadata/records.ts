@@ -12,7 +12,7 @@ import { Writer } from "../../core/wire/writer.ts";
  *
  *   frame version uvarint (1) | record type uvarint | version uvarint | body
  *
- * Every record of Kafka 4.3 is known. One that is not, or one in a later version, comes from a newer
+ * Every record of Kafka 4.4 is known. One that is not, or one in a later version, comes from a newer
  * Kafka: the directory is refused rather than half understood.
  */
 const RECORD_MESSAGES = {
@@ -42,6 +42,7 @@ const RECORD_MESSAGES = {
   removeDelegationToken: declared.removeDelegationTokenRecord,
   registerController: declared.registerControllerRecord,
   clearElr: declared.clearElrRecord,
+  unregisterController: declared.unregisterControllerRecord,
 } as const;
 
 export type RecordKind = keyof typeof RECORD_MESSAGES;
@@ -127,10 +128,13 @@ const USES = new Map<Message<Fields>, number>();
 /** About where interpreting has cost what compiling does (bench/micro/metadata.bench.ts). */
 const INTERPRETED_USES = 100;
 
+export const NEWER_ADVICE =
+  "Nothing was changed: keep running the release that wrote it, or install a Millrace that follows that release";
+
 function newer(what: string): DataDirectoryError {
   return new DataDirectoryError(
     "NEWER_FORMAT",
-    `the metadata log holds ${what}, which this version does not know: a newer Kafka wrote it`,
+    `the metadata log holds ${what}, which this version does not know: a newer Kafka wrote it. ${NEWER_ADVICE}`,
   );
 }
 

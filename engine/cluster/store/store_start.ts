@@ -13,7 +13,8 @@ import type { MetadataLog } from "../metadata/log/metadata_log.ts";
 import { checkWhole, planStart } from "../metadata/plans/plan_broker.ts";
 import type { RegisteredDirectories } from "../metadata/plans/plan_broker.ts";
 import { isMigratingFromZooKeeper } from "../metadata/preserved.ts";
-import { METADATA_VERSION_LATEST, METADATA_VERSION_MIN } from "../metadata/record_versions.ts";
+import { METADATA_VERSION_MIN, SERVED_FEATURES } from "../metadata/record_versions.ts";
+import { NEWER_ADVICE } from "../metadata/records.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
 import { orphanedConfigRecords, ownTopicConfigs } from "../metadata/configs/topic_configs.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
@@ -151,11 +152,11 @@ export function checkServable(
 export function checkVersion(dir: string, image: MetadataImage): void {
   const version = image.metadataVersion;
   if (version === 0) return; // nothing has been written yet
-  if (version > METADATA_VERSION_LATEST) {
-    throw new DataDirectoryError(
-      "NEWER_FORMAT",
-      `${dir} has metadata.version ${version}, this release knows up to ${METADATA_VERSION_LATEST}`,
-    );
+  for (const [name, { max }] of SERVED_FEATURES) {
+    const level = image.features.get(name) ?? 0;
+    if (level <= max) continue;
+    const text = `${dir} has ${name} ${level}, this release knows up to ${max} (Kafka 4.4). ${NEWER_ADVICE}`;
+    throw new DataDirectoryError("NEWER_FORMAT", text);
   }
   if (isMigratingFromZooKeeper(image)) {
     const advice = "finish the migration with Apache Kafka's controllers first";

@@ -10,6 +10,7 @@ import type { LeapingClock } from "../../io/leaping_clock.ts";
 import { NetError, SYSTEM_BUFFERS } from "../../io/net.ts";
 import type { Listener } from "../../io/net.ts";
 import { formatDirectory } from "../../cluster/metadata/log/format.ts";
+import { METADATA_VERSION_LATEST } from "../../cluster/metadata/record_versions.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type { Net } from "../../io/net.ts";
 import type { Platform } from "../../io/platform.ts";
@@ -205,9 +206,10 @@ export class TestNodes {
     const dir = (seat.scratch ??= scratchDirectory()).path;
     const config = configOf({ dir }, { ...DEFAULTS, ...this.#propertiesOf(seat), ...properties, "node.id": nodeId });
     const disk = scratchDisk((path) => syncs.sync(path));
-    // A single node formats its own directory. After a wipe it keeps its cluster id, which clients may check.
-    if (isNew && (this.#seats.length > 1 || this.#clusterId !== null)) {
-      formatDirectory({ ...machine, disk, dir, nodeId, clusterId: this.#clusterId });
+    // No older release opens a test's directory, so it has every feature. A wipe keeps the cluster id.
+    if (isNew) {
+      const metadataVersion = METADATA_VERSION_LATEST;
+      formatDirectory({ ...machine, disk, dir, nodeId, metadataVersion, clusterId: this.#clusterId });
     }
     const platform: Platform = {
       ...machine,

@@ -45,8 +45,7 @@ async function updateFeatures(
     const text = `kraft.version ${level} is not possible: it is ${quorum.kraftVersion}, and never goes back`;
     return refused(ErrorCode.INVALID_UPDATE_VERSION, text);
   }
-  const { config, image } = call.services.store;
-  const unsupportedReason = whyUnsupportedBy(image, config.nodeId, KRAFT_VERSION, level);
+  const unsupportedReason = whyUnsupportedBy(call.services.store, KRAFT_VERSION, level);
   if (unsupportedReason !== null) return refused(ErrorCode.INVALID_UPDATE_VERSION, unsupportedReason);
   const response = await answerUpdateFeatures({ ...request, featureUpdates: others }, call);
   if (response.errorCode !== ErrorCode.NONE || request.validateOnly || level === 0) return response;

@@ -7,6 +7,7 @@ import {
   ELR_FEATURE,
   ELR_METADATA_VERSION_MIN,
   allowsControllerRegistration,
+  allowsControllerUnregistration,
   brokerRegistrationChangeVersion,
   partitionVersion,
   registerBrokerVersion,
@@ -130,6 +131,10 @@ function makersFor(image: MetadataImage, { below, is, one }: Chance): Makers {
       allowsControllerRegistration(level)
         ? { controllerId: one(IDS), incarnationId: newId(), zkMigrationReady: is(0.5), endPoints, features }
         : null,
+    unregisterController: () => {
+      const [controllerId] = image.controllers.keys();
+      return allowsControllerUnregistration(level) && controllerId !== undefined ? { controllerId } : null;
+    },
     accessControlEntry: () => ({
       id: newId(),
       resourceType: 2 + below(4),

@@ -15,27 +15,17 @@ import {
 import type { LeaderEpoch, Offset, TimestampMs } from "../../../core/model/offsets.ts";
 import { scans } from "../../../io/scans.ts";
 import { snapshotFileName } from "../../raft/snapshots/snapshot_file.ts";
-import { METADATA_VERSION_FEATURE } from "../image.ts";
 import { featureLevelRecord } from "../image_records.ts";
-import {
-  CONSUMER_PROTOCOL_GROUP_VERSION,
-  ELR_FEATURE,
-  ELR_VERSION_LATEST,
-  GROUP_VERSION_FEATURE,
-  METADATA_VERSION_LATEST,
-  SHARE_VERSION_FEATURE,
-  SHARE_VERSION_LATEST,
-  STREAMS_VERSION_FEATURE,
-  STREAMS_VERSION_LATEST,
-  TRANSACTION_VERSION_FEATURE,
-  TRANSACTION_VERSION_LATEST,
-} from "../record_versions.ts";
+import { METADATA_VERSION_DEFAULT } from "../record_versions.ts";
+import { releaseFeatures } from "../release_features.ts";
 import type { ControlRecord } from "../../raft/log/raft_batch.ts";
 import type { MetadataRecord } from "../records.ts";
 import { bootstrapRecords, encodeSnapshot } from "./snapshot.ts";
 
 /** What a new cluster begins with; Kafka reads it into its first metadata records. */
 export const BOOTSTRAP_FILE = "bootstrap.checkpoint";
+
+const FIRST_SNAPSHOT = snapshotFileName({ endOffset: 0 as Offset, epoch: 0 as LeaderEpoch });
 
 export interface FormatOptions {
   readonly disk: Disk;
@@ -47,6 +37,8 @@ export interface FormatOptions {
   readonly clusterId: string | null;
   /** What the cluster has from its first moment, beside the features; absent: nothing. */
   readonly records?: readonly MetadataRecord[];
+  /** Absent: METADATA_VERSION_DEFAULT. The other features get the levels of that release. */
+  readonly metadataVersion?: number;
   /** Absent: a new one. */
   readonly directoryId?: Uuid;
   /** Raft's records of voters that can change; absent: they stand in the properties. */
@@ -63,7 +55,8 @@ export interface FormatOptions {
 export function formatDirectory(options: FormatOptions): MetaProperties {
   const { clock, dir, disk, random, records = [] } = options;
   const nowMs = clock.wallMs();
-  disk.replaceFile(`${dir}/${BOOTSTRAP_FILE}`, bootstrapFile(nowMs, [...defaultRecords(), ...records]));
+  const first = [...defaultRecords(options.metadataVersion), ...records];
+  disk.replaceFile(`${dir}/${BOOTSTRAP_FILE}`, bootstrapFile(nowMs, first));
   const { controls = [] } = options;
   if (controls.length > 0) storeVoters(disk, dir, controls, nowMs);
   const cleanerPath = `${dir}/${CLEANER_FILE}`;
@@ -108,10 +101,13 @@ export function directoryIdOf(
 
 /** The records that the first start of a formatted directory puts into its log. */
 export function firstRecords(disk: Disk, dir: string): MetadataRecord[] {
-  const bytes = disk.readAll(`${dir}/${BOOTSTRAP_FILE}`);
-  // Kafka, too, takes a missing file for the latest metadata.version and nothing else.
-  if (bytes === null) return defaultRecords();
-  return bootstrapRecords(bytes, scans().crc32c);
+  // Kafka 4.4 writes them into the snapshot at offset 0 (KIP-1170), which otherwise has only the voters.
+  for (const path of [`${METADATA_LOG_DIRECTORY}/${FIRST_SNAPSHOT}`, BOOTSTRAP_FILE]) {
+    const bytes = disk.readAll(`${dir}/${path}`);
+    const records = bytes === null ? [] : bootstrapRecords(bytes, scans().crc32c);
+    if (records.length > 0) return records;
+  }
+  return defaultRecords();
 }
 
 function bootstrapFile(nowMs: TimestampMs, records: MetadataRecord[]): Uint8Array {
@@ -124,15 +120,8 @@ function bootstrapFile(nowMs: TimestampMs, records: MetadataRecord[]): Uint8Arra
   return encodeSnapshot(content, nowMs, scans().crc32c);
 }
 
-function defaultRecords(): MetadataRecord[] {
-  return [
-    featureLevelRecord(METADATA_VERSION_FEATURE, METADATA_VERSION_LATEST),
-    featureLevelRecord(GROUP_VERSION_FEATURE, CONSUMER_PROTOCOL_GROUP_VERSION),
-    featureLevelRecord(TRANSACTION_VERSION_FEATURE, TRANSACTION_VERSION_LATEST),
-    featureLevelRecord(ELR_FEATURE, ELR_VERSION_LATEST),
-    featureLevelRecord(SHARE_VERSION_FEATURE, SHARE_VERSION_LATEST),
-    featureLevelRecord(STREAMS_VERSION_FEATURE, STREAMS_VERSION_LATEST),
-  ];
+function defaultRecords(metadataVersion = METADATA_VERSION_DEFAULT): MetadataRecord[] {
+  return Array.from(releaseFeatures(metadataVersion), ([name, level]) => featureLevelRecord(name, level));
 }
 
 /** A snapshot of nothing but the voters, which the first leader writes into the log. */
@@ -143,7 +132,7 @@ function storeVoters(disk: Disk, dir: string, controls: readonly ControlRecord[]
   const epoch = 0 as LeaderEpoch;
   const content = { records: [], controls, epoch, lastContainedLogTimestamp: 0 as TimestampMs };
   const bytes = encodeSnapshot(content, nowMs, scans().crc32c);
-  disk.replaceFile(`${metadataDir}/${snapshotFileName({ endOffset: 0 as Offset, epoch })}`, bytes);
+  disk.replaceFile(`${metadataDir}/${FIRST_SNAPSHOT}`, bytes);
 }
 
 export function newDirectoryId(random: Random): Uuid {

@@ -37,7 +37,11 @@ function* framesOf(records: Iterable<MetadataRecord>): Generator<Uint8Array> {
 /** Throws DataDirectoryError: DAMAGED when the file is not whole, NEWER_FORMAT when it is too new. */
 export function decodeSnapshot(bytes: Uint8Array, id: SnapshotId, crc32c: Crc32c): Snapshot {
   const delta = new ImageDelta(EMPTY_IMAGE);
-  const { controls, position } = readSnapshot(readRaftBatches(bytes, crc32c), id, (one) => delta.replay(one));
+  // The records of a snapshot at offset 0 are not committed: the first leader writes them (see `firstRecords`).
+  const take = (one: MetadataRecord): void => {
+    if (id.endOffset > 0) delta.replay(one);
+  };
+  const { controls, position } = readSnapshot(readRaftBatches(bytes, crc32c), id, take);
   return { image: delta.apply(position), controls };
 }
 

@@ -25,15 +25,16 @@ export interface FeatureUpdate {
 
 /** UpdateFeatures (57): all of the updates or none; one result for them together. */
 export function planUpdateFeatures(
-  { config, image }: PlanContext,
+  context: PlanContext,
   updates: readonly FeatureUpdate[],
 ): Plan<Outcome> {
+  const { config, image } = context;
   const last = new Map(updates.map((update) => [update.feature, update]));
   const records: MetadataRecord[] = [];
   const version = last.get(METADATA_VERSION_FEATURE)?.maxVersionLevel ?? image.metadataVersion;
   for (const update of last.values()) {
     const reason = updateRefusal(image, update, version) ??
-      whyUnsupportedBy(image, config.nodeId, update.feature, update.maxVersionLevel);
+      whyUnsupportedBy(context, update.feature, update.maxVersionLevel);
     if (reason !== null) {
       const what = `level ${update.maxVersionLevel} of feature ${update.feature} is not possible. ${reason}`;
       const text = `Nothing was updated, because ${what}`;

@@ -373,3 +373,14 @@ export const clearElrRecord = message({
     topicName: string(),
   }),
 });
+
+export const unregisterControllerRecord = message({
+  name: "UnregisterControllerRecord",
+  apiKey: 29,
+  type: "data",
+  versions: "0",
+  flexible: "0+",
+  fields: () => ({
+    controllerId: int32(),
+  }),
+});

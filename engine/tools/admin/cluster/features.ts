@@ -3,6 +3,7 @@ import type { Cluster } from "../../../cluster/client/cluster.ts";
 import { refuseError } from "../../../cluster/client/coordinators.ts";
 import { UpgradeType } from "../../../cluster/metadata/plans/plan_features.ts";
 import type { FeatureUpdate } from "../../../cluster/metadata/plans/plan_features.ts";
+import { releaseFeatures } from "../../../cluster/metadata/release_features.ts";
 import { UsageError } from "../../../core/model/errors.ts";
 import { apiVersionsRequest, apiVersionsResponse } from "../../../core/wire/api/18_api_versions.ts";
 import { updateFeaturesRequest, updateFeaturesResponse } from "../../../core/wire/api/57_update_features.ts";
@@ -10,7 +11,7 @@ import type { Command, Flags, Terminal } from "../../shell/command.ts";
 import { CONNECTION_FLAGS, withCluster } from "../../shell/connection_flags.ts";
 import { tableText } from "../../shell/table.ts";
 import { releaseVersion } from "../../../io/system/version.ts";
-import { metadataLevel, metadataVersionName } from "../../shell/metadata_versions.ts";
+import { metadataLevel, metadataVersionName, releaseLevel } from "../../shell/metadata_versions.ts";
 
 const WAIT_MS = 30_000;
 const METADATA_VERSION = "metadata.version";
@@ -23,14 +24,16 @@ export const featuresCommand: Command = {
   flags: {
     ...CONNECTION_FLAGS,
     feature: { kind: "list", value: "NAME=LEVEL", help: "level to set; repeatable, applied atomically" },
+    "release-version": { kind: "text", value: "VERSION", help: "set the levels of this Kafka release, such as 4.4" },
     "dry-run": { kind: "switch", help: "validate the change without applying it" },
     json: { kind: "switch", help: "print JSON" },
   },
   notes: `
-A level is rejected if any node does not support it. A downgrade is rejected if it could lose metadata.
+A level is rejected if any node does not support it. A downgrade is rejected if it could lose metadata,
+so after --release-version 4.4 the cluster cannot go back to Kafka 4.3 or to a Millrace that follows it.
 
 Example:
-  millrace features upgrade --feature metadata.version=30 --dry-run`,
+  millrace features upgrade --release-version 4.4 --dry-run`,
   async run(flags, positionals, terminal) {
     const action = positionals.join(" ");
     if (action === "describe") return withCluster(flags, (cluster) => describe(cluster, flags, terminal));
@@ -53,7 +56,15 @@ Example:
 };
 
 function updatesOf(flags: Flags, upgradeType: number): FeatureUpdate[] {
-  if (flags.list("feature").length === 0) throw new UsageError("--feature is missing: give NAME=LEVEL");
+  const [release, hasFeatures] = [flags.text("release-version"), flags.list("feature").length > 0];
+  if (release !== undefined) {
+    if (hasFeatures) throw new UsageError("give either --release-version or --feature");
+    return Array.from(releaseFeatures(releaseLevel(release)))
+      .filter(([, level]) => level > 0 || upgradeType !== UpgradeType.UPGRADE)
+      .map(([feature, maxVersionLevel]) => ({ feature, maxVersionLevel, upgradeType }))
+      .sort((one, other) => (one.feature < other.feature ? -1 : 1));
+  }
+  if (!hasFeatures) throw new UsageError("--feature is missing: give NAME=LEVEL, or --release-version");
   return Array.from(flags.pairs("feature"), ([feature, level]) => {
     if (/^\d{1,4}$/.test(level)) return { feature, maxVersionLevel: Number(level), upgradeType };
     const named = feature === METADATA_VERSION ? metadataLevel(level) : null;

@@ -184,7 +184,7 @@ describe("features", () => {
   test("keep to the levels that are served", async () => {
     expect(await update("metadata.version", 30)).toBe(ErrorCode.NONE);
     for (const [feature, level, type] of [
-      ["metadata.version", 29, 1], ["metadata.version", 29, 2], ["metadata.version", 29, 3], ["metadata.version", 31, 1],
+      ["metadata.version", 29, 1], ["metadata.version", 29, 2], ["metadata.version", 29, 3], ["metadata.version", 34, 1],
       ["metadata.version", 31, 2], ["metadata.version", 6, 3], ["metadata.version", -1, 2], ["metadata.version", 30, 0], ["no.such", 1, 1],
     ] as const) expect(await update(feature, level, type)).toBe(ErrorCode.INVALID_UPDATE_VERSION);
   });
