@@ -5,16 +5,15 @@ import type { RemoteSettings } from "../../core/config/remote_settings.ts";
 import type { TieringConfigName } from "../../core/config/tiering_config.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
-import type { Fields, InputOfFields, ValueOfFields } from "../../core/wire/schema.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
 import type { LogEnvironment } from "../../storage/segment/log_environment.ts";
-import type { Call } from "../client/client.ts";
 import type { MetadataImage, TopicImage } from "../metadata/image.ts";
 import type { Outcome } from "../metadata/plans/plan.ts";
 import type { TopicRequest } from "../metadata/plans/plan_topics.ts";
+import type { OtherBrokers } from "../replication/leader_append.ts";
 import { StoreNotes } from "./ownership/store_notes.ts";
 import type { Transfers } from "./transfer/transfers.ts";
 
@@ -33,15 +32,6 @@ export interface TierHost {
   createTopics(requests: readonly TopicRequest[], how: { validateOnly: boolean }): Promise<readonly Outcome[]>;
   logConfigOf(topic: TopicImage): LogConfig;
   persistLogStarts(): Promise<void>;
-}
-
-export interface OtherBrokers {
-  call<Q extends Fields, S extends Fields>(
-    brokerId: number,
-    call: Call<Q, S>,
-    value: InputOfFields<Q>,
-    lane: string,
-  ): Promise<ValueOfFields<S>>;
 }
 
 /** Totals since startup. */

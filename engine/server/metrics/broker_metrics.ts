@@ -8,7 +8,7 @@ import type { Broker } from "../kafka/broker.ts";
 import { Allowance } from "./allowance.ts";
 import type { Exposition } from "./exposition.ts";
 import { GroupMetrics } from "./group_metrics.ts";
-import { PartitionEnds } from "./partition_ends.ts";
+import { PartitionEnds } from "../../cluster/store/partition_ends.ts";
 import { addQueues } from "./request_metrics.ts";
 import { addUpkeep } from "./storage_metrics.ts";
 import { addTier } from "./tier_metrics.ts";
@@ -52,7 +52,7 @@ export class BrokerMetrics {
     await new TopicMetrics(page, store, allowed, ends).addAll(turn);
     // The coordinator takes memory, so a scrape must not create it before groups are in use.
     if (store.image.topic(OFFSETS_TOPIC.name) !== undefined) {
-      await new GroupMetrics(page, store, allowed, ends).addAll(broker.groups, turn);
+      await new GroupMetrics(page, allowed, ends).addAll(broker.groups, turn);
     }
     const left = page.gauge("millrace_metrics_left_out", "Metrics omitted because there are too many");
     for (const [kind, { leftOut }] of Object.entries(allowed)) left.add(leftOut, { kind });

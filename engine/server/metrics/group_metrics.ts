@@ -3,11 +3,10 @@ import type { Group } from "../coordinators/group/group.ts";
 import type { GroupCoordinator } from "../coordinators/group/group_coordinator.ts";
 import type { OffsetStore } from "../coordinators/group/offset_store.ts";
 import type { Turn } from "../../io/async/turn.ts";
-import type { Store } from "../../cluster/store/store.ts";
 import type { Allowance } from "./allowance.ts";
 import { encodeLabels } from "./exposition.ts";
 import type { Exposition } from "./exposition.ts";
-import type { PartitionEnds } from "./partition_ends.ts";
+import type { PartitionEnds } from "../../cluster/store/partition_ends.ts";
 
 /** A client-chosen group id can be 32 KB long and is repeated in every sample of the group. */
 const GROUP_ID_LENGTH_MAX = 500;
@@ -46,14 +45,12 @@ function familiesOf(page: Exposition) {
 /** Adds the groups that this broker coordinates to one scrape. It never waits for a write. */
 export class GroupMetrics {
   readonly #of: ReturnType<typeof familiesOf>;
-  readonly #store: Store;
   readonly #allowed: GroupAllowances;
   readonly #ends: PartitionEnds;
   readonly #subscriptions: Subscription[] = [];
 
-  constructor(page: Exposition, store: Store, allowed: GroupAllowances, ends: PartitionEnds) {
+  constructor(page: Exposition, allowed: GroupAllowances, ends: PartitionEnds) {
     this.#of = familiesOf(page);
-    this.#store = store;
     this.#allowed = allowed;
     this.#ends = ends;
   }
@@ -80,7 +77,7 @@ export class GroupMetrics {
       if (!this.#allowed.subscriptions.take()) continue;
       const labels = encodeLabels({ consumergroup, topic });
       this.#subscriptions.push({ topic, labels, left: offsets.entries(), offsetSum: 0, lagSum: 0 });
-      if (this.#store.peers !== null) this.#ends.want(topic, offsets.keys());
+      this.#ends.want(topic, offsets.keys());
     }
   }
 

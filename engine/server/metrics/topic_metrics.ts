@@ -7,7 +7,7 @@ import type { Store } from "../../cluster/store/store.ts";
 import type { Allowance } from "./allowance.ts";
 import { encodeLabels } from "./exposition.ts";
 import type { Exposition } from "./exposition.ts";
-import type { PartitionEnds } from "./partition_ends.ts";
+import type { PartitionEnds } from "../../cluster/store/partition_ends.ts";
 
 /** The number of partitions added between clock checks. */
 const PARTITIONS_PER_CLOCK_CHECK = 16;

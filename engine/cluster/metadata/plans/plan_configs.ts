@@ -10,6 +10,7 @@ import {
 } from "../../../core/model/topic_name.ts";
 import { brokerChangesRefusal, brokerContradictionRefusal } from "../broker_changes.ts";
 import { clientMetricsRefusal } from "../configs/client_metrics_configs.ts";
+import { deadLetterRefusal } from "../configs/dead_letter_configs.ts";
 import { brokerNameRefusal } from "../configs/describe_configs.ts";
 import { MIN_ISR_CONFIG, hasElr, minIsrChange } from "../eligible_leaders.ts";
 import { groupConfigsRefusal } from "../configs/group_configs.ts";
@@ -224,6 +225,7 @@ function plannedRecords(
     case ConfigResourceType.GROUP: {
       const untouched = withoutSet(target.values, changes);
       refuse(groupConfigsRefusal(context.config, target.resourceName, after, untouched));
+      refuse(deadLetterRefusal(context.image, changes));
       break;
     }
     default:

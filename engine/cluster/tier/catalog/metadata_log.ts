@@ -1,15 +1,15 @@
-import { ErrorCode, errorName } from "../../../core/model/error_code.ts";
-import { KafkaError } from "../../../core/model/errors.ts";
+import { ErrorCode } from "../../../core/model/error_code.ts";
+import type { KafkaError } from "../../../core/model/errors.ts";
 import type { Offset } from "../../../core/model/offsets.ts";
 import { REMOTE_METADATA_TOPIC } from "../../../core/model/topic_name.ts";
-import { produceRequest, produceResponse } from "../../../core/wire/api/00_produce.ts";
 import { fetchRequest, fetchResponse } from "../../../core/wire/api/01_fetch.ts";
 import { listOffsetsRequest, listOffsetsResponse } from "../../../core/wire/api/02_list_offsets.ts";
-import { within } from "../../../io/async/wait.ts";
 import type { Partition } from "../../../storage/partition/partition.ts";
 import type { TopicImage } from "../../metadata/image.ts";
+import { appendHere, appendThere, partitionError } from "../../replication/leader_append.ts";
+import type { OtherBrokers } from "../../replication/leader_append.ts";
 import { fileSource } from "../transfer/file_source.ts";
-import type { OtherBrokers, TierContext } from "../tier_context.ts";
+import type { TierContext } from "../tier_context.ts";
 
 /** One partition of `__remote_log_metadata`, at its current leader. Promises reject with KafkaError. */
 export interface MetadataLog {
@@ -22,7 +22,6 @@ export interface MetadataLog {
 }
 
 const READ_BYTES = 1024 * 1024;
-const COMMIT_MS_MAX = 10_000;
 const LANE = "remote log metadata";
 
 /** Throws KafkaError. */
@@ -36,8 +35,7 @@ export function metadataLogOf(context: TierContext, topic: TopicImage, index: nu
 }
 
 function failure(index: number, errorCode: number): KafkaError {
-  const code = errorCode as ErrorCode;
-  return new KafkaError(code, `${REMOTE_METADATA_TOPIC}-${index}: ${errorName(code)}`);
+  return partitionError(REMOTE_METADATA_TOPIC, index, errorCode);
 }
 
 function ofThisBroker({ clock }: TierContext, partition: Partition): MetadataLog {
@@ -56,15 +54,8 @@ function ofThisBroker({ clock }: TierContext, partition: Partition): MetadataLog
       if (errorCode !== ErrorCode.NONE) throw failure(index, errorCode);
       return Buffer.concat(await Promise.all(ranges.map((range) => fileSource(range.file, 0, clock).read(range))));
     },
-    async append(batch) {
-      if (partition.lacksReplicas) throw failure(index, ErrorCode.NOT_ENOUGH_REPLICAS);
-      // A nearly full disk rejects client appends, but this one must pass, because uploads free the disk.
-      const appended = partition.append([batch], "coordinator");
-      if (!appended.ok) throw new KafkaError(appended.errorCode, appended.message);
-      await within(clock, COMMIT_MS_MAX, partition.committed(appended), () => {
-        throw failure(index, ErrorCode.REQUEST_TIMED_OUT);
-      });
-    },
+    // A nearly full disk rejects client appends, but this one must pass, because uploads free the disk.
+    append: (batch) => appendHere(clock, partition, () => partition.append([batch], "coordinator")),
   };
 }
 
@@ -89,11 +80,6 @@ function ofOtherBroker(peers: OtherBrokers, leader: number, topic: TopicImage, i
       const { responses } = await peers.call(leader, { request: fetchRequest, response: fetchResponse }, request, LANE);
       return checked(responses[0]?.partitions[0]).records ?? new Uint8Array(0);
     },
-    async append(records) {
-      const topicData = [{ name, topicId, partitionData: [{ index, records }] }];
-      const request = { acks: -1, timeoutMs: COMMIT_MS_MAX / 2, topicData };
-      const call = { request: produceRequest, response: produceResponse };
-      checked((await peers.call(leader, call, request, `${LANE} writes`)).responses[0]?.partitionResponses[0]);
-    },
+    append: (records) => appendThere(peers, { topic, index }, records, `${LANE} writes`),
   };
 }

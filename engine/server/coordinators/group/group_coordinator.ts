@@ -8,6 +8,7 @@ import type { Random } from "../../../io/random.ts";
 import type { Codecs } from "../../../core/model/compression.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
+import { PartitionEnds } from "../../../cluster/store/partition_ends.ts";
 import type { Store } from "../../../cluster/store/store.ts";
 import type {
   ClassicDescription,
@@ -246,9 +247,7 @@ export class GroupCoordinator {
       const wanted = asked ?? (group === null ? [] : initializedOffsets(group, store.image));
       await shard.write([]);
       if (shareStates === undefined) return [];
-      return describeShareOffsets(groupId, wanted, store.image, shareStates, (topicId, index) => {
-        return store.partitions.findById(topicId, index)?.highWatermark ?? null;
-      });
+      return describeShareOffsets(groupId, wanted, store.image, shareStates, new PartitionEnds(store, "leader"));
     });
   }
 

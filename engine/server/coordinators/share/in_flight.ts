@@ -6,6 +6,8 @@ export const RecordState = {
   AVAILABLE: 0,
   ACQUIRED: 1,
   ACKNOWLEDGED: 2,
+  /** Given up, and waiting for its dead letter to be written (KIP-1191). */
+  ARCHIVING: 3,
   ARCHIVED: 4,
 } as const;
 export type RecordState = (typeof RecordState)[keyof typeof RecordState];
@@ -37,6 +39,11 @@ export interface StoredSpan extends OffsetRange {
   readonly deliveryCount: number;
 }
 
+/** What is to be stored of a change. */
+export interface ChangedSpan extends StoredSpan {
+  readonly isRejected?: true;
+}
+
 interface Span {
   first: Offset;
   last: Offset;
@@ -52,6 +59,8 @@ export interface InFlightLimits {
   readonly recordsMax: number;
   /** A record that was delivered so often is not delivered again. */
   readonly deliveriesMax: number;
+  /** Records that are given up are ARCHIVING before they are ARCHIVED. */
+  readonly hasDeadLetters?: boolean;
 }
 
 /**
@@ -70,7 +79,7 @@ export interface AcknowledgedRange extends OffsetRange {
 /** How an acknowledgement ended: refused as a whole, or with what is to be stored. */
 export type AcknowledgeOutcome =
   | { readonly ok: false; readonly reason: "not held" | "malformed" }
-  | { readonly ok: true; readonly changed: readonly StoredSpan[] };
+  | { readonly ok: true; readonly changed: readonly ChangedSpan[] };
 
 type Holder = Pick<Span, "memberId" | "lockedUntil">;
 
@@ -92,7 +101,7 @@ const NOBODY = "";
  *
  * Invariants:
  *  F1  spans are ordered, touch each other and cover exactly [startOffset, endOffset)
- *  F2  the first span is AVAILABLE or ACQUIRED: what is done at the front is dropped
+ *  F2  the first span is AVAILABLE, ACQUIRED or ARCHIVING: what is done at the front is dropped
  *  F3  an ACQUIRED span has a holder and a time at which its lock runs out; others have neither
  *  F4  deliveryCount of an AVAILABLE span is below the limit
  *
@@ -269,11 +278,11 @@ export class InFlight {
     if (!isHeld) return { ok: false, reason: "not held" };
     const runs = live.flatMap(({ first, last, types }) => [...runsOf(first, last, types)]);
     this.#cutAtEach(runs.flatMap(({ first, last }) => [first, after(last)]));
-    const { deliveriesMax } = this.#limits();
-    const changed: StoredSpan[] = [];
+    const limits = this.#limits();
+    const changed: ChangedSpan[] = [];
     for (const { first, last, type } of runs) {
       for (const span of this.#touching(first, last)) {
-        this.#settle(span, type, renewedUntil, deliveriesMax, changed);
+        this.#settle(span, type, renewedUntil, limits, changed);
       }
     }
     this.#dropDone();
@@ -290,6 +299,22 @@ export class InFlight {
   /** Locks that have run out by `now`. */
   expire(now: MonotonicMs): readonly StoredSpan[] {
     return this.#freeWhere((span) => span.lockedUntil <= now);
+  }
+
+  /** The dead letters of these records are written. The start of the log may have passed some of them. */
+  finishArchiving(ranges: readonly OffsetRange[]): readonly StoredSpan[] {
+    const changed: StoredSpan[] = [];
+    for (const { first, last } of ranges) {
+      for (const span of this.#isolate(first, last)) {
+        assert(span.state === RecordState.ARCHIVING, "a dead letter of a record that is not given up", span.first);
+        span.state = RecordState.ARCHIVED;
+        changed.push(storedSpan(span));
+      }
+    }
+    this.#dropDone();
+    this.#merge();
+    this.#check();
+    return changed;
   }
 
   /** The log begins later now: records below `offset` are gone. True: the start moved. */
@@ -334,8 +359,8 @@ export class InFlight {
     span: Span,
     type: Acknowledgement,
     renewedUntil: MonotonicMs,
-    deliveriesMax: number,
-    changed: StoredSpan[],
+    limits: InFlightLimits,
+    changed: ChangedSpan[],
   ): void {
     switch (type) {
       case Acknowledgement.RENEW:
@@ -345,8 +370,12 @@ export class InFlight {
         this.#letGo(span, RecordState.ACKNOWLEDGED);
         break;
       case Acknowledgement.RELEASE:
-        this.#letGo(span, afterRelease(span, deliveriesMax));
+        this.#letGo(span, afterRelease(span, limits));
         break;
+      case Acknowledgement.REJECT:
+        this.#letGo(span, givenUp(limits));
+        changed.push({ ...storedSpan(span), isRejected: true });
+        return;
       default:
         this.#letGo(span, RecordState.ARCHIVED);
     }
@@ -360,11 +389,11 @@ export class InFlight {
   }
 
   #freeWhere(isChosen: (span: Span) => boolean): readonly StoredSpan[] {
-    const { deliveriesMax } = this.#limits();
+    const limits = this.#limits();
     const changed: StoredSpan[] = [];
     for (const span of this.#spans) {
       if (span.state !== RecordState.ACQUIRED || !isChosen(span)) continue;
-      this.#letGo(span, afterRelease(span, deliveriesMax));
+      this.#letGo(span, afterRelease(span, limits));
       changed.push(storedSpan(span));
     }
     this.#dropDone();
@@ -488,8 +517,12 @@ function isAlike(one: Span, other: Span): boolean {
     one.state !== RecordState.ACQUIRED;
 }
 
-function afterRelease({ deliveryCount }: Span, deliveriesMax: number): RecordState {
-  return deliveryCount >= deliveriesMax ? RecordState.ARCHIVED : RecordState.AVAILABLE;
+function afterRelease({ deliveryCount }: Span, limits: InFlightLimits): RecordState {
+  return deliveryCount >= limits.deliveriesMax ? givenUp(limits) : RecordState.AVAILABLE;
+}
+
+function givenUp({ hasDeadLetters }: InFlightLimits): RecordState {
+  return hasDeadLetters === true ? RecordState.ARCHIVING : RecordState.ARCHIVED;
 }
 
 function isDone(state: RecordState): boolean {

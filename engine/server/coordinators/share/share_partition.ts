@@ -8,13 +8,15 @@ import * as batch from "../../../core/model/record_batch.ts";
 import type { FetchPlan, Isolation, Partition } from "../../../storage/partition/partition.ts";
 import { joinRanges, walkBatches } from "./batch_walk.ts";
 import type { WalkedBatch } from "./batch_walk.ts";
-import { Acknowledgement, InFlight } from "./in_flight.ts";
+import type { DeadRange } from "./dead_letter.ts";
+import type { DeadLetterWriter } from "./dead_letter_writer.ts";
+import { Acknowledgement, InFlight, RecordState } from "./in_flight.ts";
 import type {
   AcknowledgedRange,
   AcquiredRange,
+  ChangedSpan,
   InFlightLimits,
   OffsetRange,
-  StoredSpan,
 } from "./in_flight.ts";
 import { isRefusal } from "./share_coordinator.ts";
 import type { ShareKey, ShareState } from "./share_state.ts";
@@ -50,6 +52,7 @@ export interface SharePartitionParts {
   readonly clock: Clock;
   readonly persister: Persister;
   rules(): ShareRules;
+  newDeadLetterWriter(onDone: (ranges: readonly DeadRange[]) => void): DeadLetterWriter;
   /** What it holds in memory is not what is stored any more: the next one reads again. */
   onGone(): void;
 }
@@ -94,6 +97,8 @@ const READS_MAX = 16;
  *  P1  an acknowledgement is answered when it is stored: a restart does not deliver the record again
  *  P2  whoever waits hears of each record that is free again
  *  P3  after a write that failed it is gone: locks are forgotten, the next one begins with what is stored
+ *  P4  a dead letter is written after ARCHIVING is stored, and before ARCHIVED is
+ *  P5  no record is delivered before the start offset is stored: "latest" is decided once
  *
  * Owner: a SharePartitions. Concurrency: taking and acknowledging decide synchronously, so that no two
  * members get a record; only what is stored takes time. Errors: codes, those of ShareFetch and
@@ -111,6 +116,9 @@ export class SharePartition {
   #cancelTimer: Cancel = () => {};
   #timerAt = Infinity;
   #isGone = false;
+  #deadLetters: DeadLetterWriter | null = null;
+  #writeCount = 0;
+  #retiresWhenIdle = false;
 
   constructor(parts: SharePartitionParts) {
     this.#parts = parts;
@@ -155,17 +163,28 @@ export class SharePartition {
     const { key, partition, persister } = this.#parts;
     this.#leaderEpoch = partition.leaderEpoch;
     const state = await persister.read(key, this.#leaderEpoch);
-    if (isRefusal(state)) {
-      this.retire();
-      // Consumers of Kafka's end with an error when a fetch names a coordinator.
-      const code = clientCode(state.errorCode);
-      return code === ErrorCode.COORDINATOR_NOT_AVAILABLE ? ErrorCode.OFFSET_NOT_AVAILABLE : code;
-    }
-    const startOffset = state.startOffset === UNINITIALIZED ? await this.#firstOffset() : state.startOffset;
-    if (this.#isGone) return ErrorCode.NOT_LEADER_OR_FOLLOWER;
+    if (isRefusal(state)) return this.#failLoad(state);
+    const isFirst = state.startOffset === UNINITIALIZED;
+    const startOffset = isFirst ? await this.#firstOffset() : state.startOffset;
     this.#stateEpoch = state.stateEpoch;
-    this.#inFlight = new InFlight(startOffset, state.spans, () => this.#parts.rules());
+    const inFlight = new InFlight(startOffset, state.spans, () => this.#parts.rules());
+    const refusal = isFirst ? await this.#write(inFlight, []) : null; // P5
+    if (this.#isGone) return ErrorCode.NOT_LEADER_OR_FOLLOWER;
+    if (refusal !== null) return this.#failLoad(refusal);
+    this.#inFlight = inFlight;
+    // The cause is not stored, so a rejection of the last delivery is taken for the limit, as in Kafka.
+    const { deliveriesMax } = this.#parts.rules();
+    const unfinished = inFlight.stored().filter(isArchiving);
+    const ranges = unfinished.map((span) => ({ ...span, isRejected: span.deliveryCount < deliveriesMax }));
+    this.#sendDeadLetters(inFlight, ranges);
     return ErrorCode.NONE;
+  }
+
+  #failLoad({ errorCode }: Refusal): ErrorCode {
+    this.retire();
+    // Consumers of Kafka's end with an error when a fetch names a coordinator.
+    const code = clientCode(errorCode);
+    return code === ErrorCode.COORDINATOR_NOT_AVAILABLE ? ErrorCode.OFFSET_NOT_AVAILABLE : code;
   }
 
   /** Where a group begins that has never read. */
@@ -278,32 +297,59 @@ export class SharePartition {
     return () => this.#waiters.delete(listener);
   }
 
+  /** With `true`, it retires once no write or dead letter is pending: nobody would come to finish those. */
+  retireWhenIdle(retires: boolean): void {
+    this.#retiresWhenIdle = retires;
+    if (retires && this.#writeCount === 0 && this.#deadLetters?.isIdle !== false) this.retire();
+  }
+
   /** The end; harmless when it has come before. */
   retire(): void {
     if (this.#isGone) return;
     this.#isGone = true;
     this.#cancelTimer();
+    this.#deadLetters?.stop();
     this.#parts.onGone();
     this.#wake();
     this.#waiters.clear();
   }
 
-  async #store(inFlight: InFlight, changed: readonly StoredSpan[]): Promise<ErrorCode> {
+  async #store(inFlight: InFlight, changed: readonly ChangedSpan[]): Promise<ErrorCode> {
     if (changed.length === 0) return ErrorCode.NONE;
+    const written = this.#write(inFlight, changed);
+    this.#wake();
+    this.#writeCount++;
+    const refusal = await written;
+    this.#writeCount--;
+    if (refusal !== null) {
+      this.retire(); // P3
+      return clientCode(refusal.errorCode);
+    }
+    const ranges = changed.filter(isArchiving).map((span) => ({ ...span, isRejected: span.isRejected === true }));
+    this.#sendDeadLetters(inFlight, ranges); // P4
+    this.retireWhenIdle(this.#retiresWhenIdle);
+    return ErrorCode.NONE;
+  }
+
+  #write(inFlight: InFlight, changed: readonly ChangedSpan[]): Promise<Refusal | null> {
     const { key, persister } = this.#parts;
     // The next one may have read the state already: a late write would take it back.
-    const written = persister.write(key, () => this.#isGone ? null : ({
+    return persister.write(key, () => this.#isGone ? null : ({
       stateEpoch: this.#stateEpoch,
       leaderEpoch: this.#leaderEpoch,
       startOffset: inFlight.startOffset,
       deliveryCompleteCount: inFlight.doneCount,
       spans: changed,
     }));
-    this.#wake();
-    const refusal = await written;
-    if (refusal === null) return ErrorCode.NONE;
-    this.retire(); // P3
-    return clientCode(refusal.errorCode);
+  }
+
+  #sendDeadLetters(inFlight: InFlight, ranges: readonly DeadRange[]): void {
+    if (ranges.length === 0 || this.#isGone) return;
+    this.#deadLetters ??= this.#parts.newDeadLetterWriter((done) => {
+      void this.#store(inFlight, inFlight.finishArchiving(done));
+      this.retireWhenIdle(this.#retiresWhenIdle);
+    });
+    this.#deadLetters.add(ranges);
   }
 
   #setTimer(at: MonotonicMs): void {
@@ -353,6 +399,10 @@ function* deliverableBatches(
     if (aborted !== null && isAborted(aborted, one)) inFlight.archive({ first: one.first, last: one.last });
     else yield one;
   }
+}
+
+function isArchiving({ state }: ChangedSpan): boolean {
+  return state === RecordState.ARCHIVING;
 }
 
 /** Markers are told to members, who skip them, and acknowledge them as gaps. */

@@ -1,17 +1,17 @@
 import { SetMap } from "../../../core/base/set_map.ts";
-import type { Cancel, Clock } from "../../../io/clock.ts";
+import type { Cancel } from "../../../io/clock.ts";
 import { groupConfig } from "../../../cluster/metadata/configs/group_configs.ts";
 import { resetDurationMs } from "../../../core/config/group_config.ts";
-import type { Store } from "../../../cluster/store/store.ts";
-import type { ShareCoordinator } from "./share_coordinator.ts";
+import { deadLetterTopicOf } from "./dead_letter.ts";
+import { DeadLetterWriter } from "./dead_letter_writer.ts";
+import type { DeadLetterCounts } from "./dead_letter_writer.ts";
+import type { ShareCoordinator, ShareCoordinatorOptions } from "./share_coordinator.ts";
 import { SharePartition } from "./share_partition.ts";
 import type { Persister, ShareRules } from "./share_partition.ts";
 import { shareKeyText } from "./share_state.ts";
 import type { ShareKey } from "./share_state.ts";
 
-export interface SharePartitionsOptions {
-  readonly store: Store;
-  readonly clock: Clock;
+export interface SharePartitionsOptions extends ShareCoordinatorOptions {
   readonly coordinator: ShareCoordinator;
   readonly states: Persister;
 }
@@ -26,6 +26,7 @@ export interface SharePartitionsOptions {
  * Owner: the broker.
  */
 export class SharePartitions {
+  readonly deadLetterCounts: DeadLetterCounts = { written: 0, dropped: 0, retries: 0 };
   readonly #options: SharePartitionsOptions;
   readonly #byKey = new Map<string, SharePartition>();
   readonly #byGroup = new SetMap<string, SharePartition>();
@@ -56,6 +57,7 @@ export class SharePartitions {
   open(key: ShareKey): SharePartition | null {
     const text = shareKeyText(key);
     const present = this.#byKey.get(text);
+    present?.retireWhenIdle(false);
     if (present !== undefined) return present;
     const { clock, states, store } = this.#options;
     const partition = store.partitions.findById(key.topicId, key.partition);
@@ -67,6 +69,10 @@ export class SharePartitions {
       clock,
       persister: states,
       rules: this.#rulesFor(key.groupId),
+      newDeadLetterWriter: (onDone) => {
+        const counts = this.deadLetterCounts;
+        return new DeadLetterWriter({ ...this.#options, groupId: key.groupId, partition, counts, onDone });
+      },
       onGone: () => {
         cancel();
         this.#byGroup.delete(key.groupId, share);
@@ -87,7 +93,7 @@ export class SharePartitions {
 
   /** Nobody of the group is connected any more: what is stored is all that is to be known. */
   forgetGroup(groupId: string): void {
-    for (const share of [...this.#byGroup.get(groupId)]) share.retire();
+    for (const share of [...this.#byGroup.get(groupId)]) share.retireWhenIdle(true);
   }
 
   lockMsOf(groupId: string): number {
@@ -115,6 +121,7 @@ export class SharePartitions {
     return {
       recordsMax: config.number("share.partition.max.record.locks"),
       deliveriesMax: config.number("share.delivery.count.limit"),
+      hasDeadLetters: deadLetterTopicOf(store.image, store.config, groupId) !== null,
       lockMs: config.number("share.record.lock.duration.ms"),
       mayRenew: config.flag("share.renew.acknowledge.enable"),
       isolation: isCommitted ? "committed" : "uncommitted",

@@ -302,7 +302,9 @@ function onlyForward(write: ShareWrite, known: ShareState): ShareWrite {
   const { deliveryCompleteCount, startOffset } = known;
   const spans = withoutRevivals(write.spans, known.spans);
   const isLate = write.startOffset !== UNINITIALIZED && write.startOffset < startOffset;
-  return isLate ? { ...write, spans, startOffset, deliveryCompleteCount } : { ...write, spans };
+  if (isLate) return { ...write, spans, startOffset, deliveryCompleteCount };
+  if (write.startOffset !== startOffset) return { ...write, spans };
+  return { ...write, spans, deliveryCompleteCount: Math.max(deliveryCompleteCount, write.deliveryCompleteCount) };
 }
 
 /** With a span that is left out only a delivery goes uncounted, as when a leader dies. */

@@ -22,7 +22,7 @@ export class Shares {
     this.coordinator = new ShareCoordinator(options);
     this.states = new ShareStates(store, this.coordinator, clock);
     const { coordinator, states } = this;
-    this.partitions = new SharePartitions({ store, clock, coordinator, states });
+    this.partitions = new SharePartitions({ ...options, coordinator, states });
     this.sessions = new ShareSessions(() => store.config.number("group.share.max.share.sessions"));
   }
 

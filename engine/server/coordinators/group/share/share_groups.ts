@@ -160,7 +160,9 @@ export class ShareGroups {
   }
 
   async #initialize(group: ShareGroup, missing: NamedTopics): Promise<void> {
-    const starts = keysOf(group.groupId, missing).map((key) => ({ key, startOffset: NO_START }));
+    // A partition that is added to a topic of the group has no records from before the group's start (KIP-932).
+    const startOf = ({ topicId }: StateKey): Offset => group.states.initialized.has(topicId) ? 0 as Offset : NO_START;
+    const starts = keysOf(group.groupId, missing).map((key) => ({ key, startOffset: startOf(key) }));
     const refusals = await this.initialize(group, missing, starts);
     const refused = refusals.find((refusal) => refusal !== null);
     if (refused === undefined || refused === null) return;
@@ -187,7 +189,12 @@ export class ShareGroups {
       const isWanted = this.find(groupId)?.states.initializing.has(key.topicId) === true;
       return isWanted ? to.initialize(key, epoch, startOffset) : NOT_BEGUN;
     });
-    const begun = starts.filter((_, index) => refusals[index] === null).map(({ key }) => key);
+    // A new topic begins as a whole, or its other partitions would be taken for added ones.
+    const refused = starts.filter(({ startOffset }, index) => startOffset === NO_START && refusals[index] !== null);
+    const unfinished = new Set(refused.map(({ key }) => key.topicId));
+    const begun = starts
+      .filter(({ key }, index) => refusals[index] === null && !unfinished.has(key.topicId))
+      .map(({ key }) => key);
     const now = this.get(groupId).states;
     await this.#host.write([statesRecord(groupId, {
       ...now,

@@ -1,6 +1,7 @@
 import type { Uuid } from "../../../../core/base/uuid.ts";
 import { ZERO_UUID } from "../../../../core/base/uuid.ts";
 import type { MetadataImage } from "../../../../cluster/metadata/image.ts";
+import type { PartitionEnds } from "../../../../cluster/store/partition_ends.ts";
 import { ErrorCode } from "../../../../core/model/error_code.ts";
 import { KafkaError } from "../../../../core/model/errors.ts";
 import type { Offset } from "../../../../core/model/offsets.ts";
@@ -56,28 +57,31 @@ export interface DeletedTopicOffsets {
 
 const UNKNOWN = -1;
 
-/** The end of a partition as consumers see it; null: it is not here. */
-export type LatestOffset = (topicId: Uuid, partition: number) => number | null;
-
 /** What the share coordinator stores of those partitions. A topic that does not exist has no offsets. */
 export async function describeShareOffsets(
   groupId: string,
   asked: readonly AskedOffsets[],
   image: MetadataImage,
   states: ShareStates,
-  latest: LatestOffset,
+  ends: PartitionEnds,
 ): Promise<ShareTopicOffsets[]> {
-  return Promise.all(asked.map(async ({ partitions, topicName }) => {
+  for (const { partitions, topicName } of asked) ends.want(topicName, partitions);
+  const summaries = await Promise.all(asked.map(({ partitions, topicName }) => {
     const topicId = image.topic(topicName)?.id;
-    if (topicId === undefined) {
-      const nowhere = partitions.map((index) => offsetOf(index, null, null));
-      return { topicName, topicId: ZERO_UUID, partitions: nowhere };
-    }
-    const offsets = await Promise.all(partitions.map(async (partition) => {
-      const summary = await states.readSummary({ groupId, topicId, partition });
-      return offsetOf(partition, isStateRefusal(summary) ? null : summary, latest(topicId, partition));
+    return Promise.all(partitions.map(async (partition) => {
+      const summary = topicId === undefined ? null : await states.readSummary({ groupId, topicId, partition });
+      return isStateRefusal(summary) ? null : summary;
     }));
-    return { topicName, topicId, partitions: offsets };
+  }));
+  // The ends are read last, so that the group's progress cannot have passed them.
+  await ends.ask();
+  return asked.map(({ partitions, topicName }, topicAt) => ({
+    topicName,
+    topicId: image.topic(topicName)?.id ?? ZERO_UUID,
+    partitions: partitions.map((index, at) => {
+      const latest = ends.knownOf(topicName)[index] ?? ends.ofReplica(topicName, index) ?? null;
+      return offsetOf(index, summaries[topicAt]![at]!, latest);
+    }),
   }));
 }
 

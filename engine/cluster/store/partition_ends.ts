@@ -1,10 +1,11 @@
 import { within } from "../../io/async/wait.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
-import type { Store } from "../../cluster/store/store.ts";
+import type { PartitionImage } from "../metadata/image.ts";
+import type { Store } from "./store.ts";
 import { listOffsetsRequest, listOffsetsResponse } from "../../core/wire/api/02_list_offsets.ts";
 
-/** This timeout keeps a hung broker from blocking the scrapes of other brokers. */
+/** This timeout keeps a hung broker from blocking the scrapes and responses of other brokers. */
 const RESPONSE_MS_MAX = 2_000;
 
 const LIST_OFFSETS = { request: listOffsetsRequest, response: listOffsetsResponse };
@@ -13,16 +14,19 @@ const LATEST = -1;
 type Topics = Map<string, Set<number>>;
 
 /**
- * Collects high watermarks for one scrape. A coordinator may not host the partitions that its groups read, so it sends
- * one request to each of their leaders.
+ * Collects high watermarks for one scrape or response. A coordinator may not host the partitions that its groups read,
+ * so it sends one request to each of their leaders.
  */
 export class PartitionEnds {
   readonly #store: Store;
+  readonly #source: "isr" | "leader";
   readonly #wantedByLeader = new Map<number, Topics>();
   readonly #known = new Map<string, (number | undefined)[]>();
 
-  constructor(store: Store) {
+  /** `source`: whose high watermark will do. An in-sync follower's is a moment behind. */
+  constructor(store: Store, source: "isr" | "leader" = "isr") {
     this.#store = store;
+    this.#source = source;
   }
 
   /** Returns a mutable cache by partition. A second log lookup would cost more than writing the samples. */
@@ -34,11 +38,12 @@ export class PartitionEnds {
 
   /** Registers partitions to query. Must be called before `ask`. */
   want(topic: string, indexes: Iterable<number>): void {
-    const { image, nodeId } = this.#store;
+    const { image, peers } = this.#store;
+    if (peers === null) return;
     const partitions = image.topic(topic)?.partitions;
     for (const index of indexes) {
       const state = partitions?.[index];
-      if (state === undefined || state.leader < 0 || state.isr.includes(nodeId)) continue;
+      if (state === undefined || state.leader < 0 || this.#isSource(state)) continue;
       const topics: Topics = this.#wantedByLeader.get(state.leader) ?? new Map<string, Set<number>>();
       topics.set(topic, (topics.get(topic) ?? new Set<number>()).add(index));
       this.#wantedByLeader.set(state.leader, topics);
@@ -50,11 +55,16 @@ export class PartitionEnds {
     await within(this.#store.clock, RESPONSE_MS_MAX, Promise.all(queries));
   }
 
-  /** Returns undefined if this broker has no in-sync replica. */
+  /** Returns undefined if this broker has no replica that will do. */
   ofReplica(topic: string, index: number): number | undefined {
-    const { image, nodeId, partitions, peers } = this.#store;
-    const isInSync = peers === null || image.topic(topic)?.partitions[index]?.isr.includes(nodeId) === true;
-    return isInSync ? partitions.find(topic, index)?.highWatermark : undefined;
+    const { image, partitions, peers } = this.#store;
+    const isSource = peers === null || this.#isSource(image.topic(topic)?.partitions[index]);
+    return isSource ? partitions.find(topic, index)?.highWatermark : undefined;
+  }
+
+  #isSource(state: PartitionImage | undefined): boolean {
+    const { nodeId } = this.#store;
+    return this.#source === "leader" ? state?.leader === nodeId : state?.isr.includes(nodeId) === true;
   }
 
   async #queryLeader(leader: number, wanted: Topics): Promise<void> {
