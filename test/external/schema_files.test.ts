@@ -30,7 +30,7 @@ testWithSchemas("every schema of Kafka has a declaration", () => {
 test("the table of APIs is in order and tells what clients need to hear", () => {
   const keys = APIS.map((api) => api.key);
   expect(keys).toEqual([...keys].sort((first, second) => first - second));
-  expect(keys.length).toBe(89);
+  expect(keys.length).toBe(91);
   const advertised = new Map(APIS.map((api) => [api.name, api.advertisedVersions]));
   expect(advertised.get("Produce")).toEqual({ first: 0, last: 13 });
   expect(advertised.get("InitProducerId")).toEqual({ first: 0, last: 5 });

@@ -34,7 +34,7 @@ const CONTROLLER: readonly Listener[] = ["controller"];
 const BOTH: readonly Listener[] = ["broker", "controller"];
 
 /**
- * Every API key of Kafka 4.3, in the order of the keys. 4 to 7 were removed in 4.0.
+ * Every API key of Kafka 4.4, in the order of the keys. 4 to 7 were removed in 4.0.
  *
  * A row repeats what its declarations say, so that a start need not load ninety of them: a broker meets a
  * few. The loader names them by the API: `listGroupsRequest` and `listGroupsResponse` of ListGroups.
@@ -54,7 +54,7 @@ export const APIS: readonly Api[] = [
   api(15, "DescribeGroups", "0-6", "5+", BROKER, () => require("./api/15_describe_groups.ts")),
   api(16, "ListGroups", "0-5", "3+", BROKER, () => require("./api/16_list_groups.ts")),
   api(17, "SaslHandshake", "0-1", "none", BOTH, () => require("./api/17_sasl_handshake.ts")),
-  api(18, "ApiVersions", "0-4", "3+", BOTH, () => require("./api/18_api_versions.ts")),
+  api(18, "ApiVersions", "0-5", "3+", BOTH, () => require("./api/18_api_versions.ts")),
   api(19, "CreateTopics", "2-7", "5+", BOTH, () => require("./api/19_create_topics.ts")),
   api(20, "DeleteTopics", "1-6", "4+", BOTH, () => require("./api/20_delete_topics.ts")),
   api(21, "DeleteRecords", "0-2", "2+", BROKER, () => require("./api/21_delete_records.ts")),
@@ -64,7 +64,7 @@ export const APIS: readonly Api[] = [
   api(25, "AddOffsetsToTxn", "0-4", "3+", BROKER, () => require("./api/25_add_offsets_to_txn.ts")),
   api(26, "EndTxn", "0-5", "3+", BROKER, () => require("./api/26_end_txn.ts")),
   api(27, "WriteTxnMarkers", "1-2", "1+", BROKER, () => require("./api/27_write_txn_markers.ts")),
-  api(28, "TxnOffsetCommit", "0-5", "3+", BROKER, () => require("./api/28_txn_offset_commit.ts")),
+  api(28, "TxnOffsetCommit", "0-6", "3+", BROKER, () => require("./api/28_txn_offset_commit.ts")),
   api(29, "DescribeAcls", "1-3", "2+", BOTH, () => require("./api/29_describe_acls.ts")),
   api(30, "CreateAcls", "1-3", "2+", BOTH, () => require("./api/30_create_acls.ts")),
   api(31, "DeleteAcls", "1-3", "2+", BOTH, () => require("./api/31_delete_acls.ts")),
@@ -78,7 +78,7 @@ export const APIS: readonly Api[] = [
   api(39, "RenewDelegationToken", "1-2", "2+", BOTH, () => require("./api/39_renew_delegation_token.ts")),
   api(40, "ExpireDelegationToken", "1-2", "2+", BOTH, () => require("./api/40_expire_delegation_token.ts")),
   api(41, "DescribeDelegationToken", "1-3", "2+", BOTH, () => require("./api/41_describe_delegation_token.ts")),
-  api(42, "DeleteGroups", "0-2", "2+", BROKER, () => require("./api/42_delete_groups.ts")),
+  api(42, "DeleteGroups", "0-3", "2+", BROKER, () => require("./api/42_delete_groups.ts")),
   api(43, "ElectLeaders", "0-2", "2+", BOTH, () => require("./api/43_elect_leaders.ts")),
   api(44, "IncrementalAlterConfigs", "0-1", "1+", BOTH, () => require("./api/44_incremental_alter_configs.ts")),
   api(45, "AlterPartitionReassignments", "0-1", "0+", BOTH, () => require("./api/45_alter_partition_reassignments.ts")),
@@ -124,11 +124,14 @@ export const APIS: readonly Api[] = [
   api(85, "WriteShareGroupState", "0-1", "0+", BROKER, () => require("./api/85_write_share_group_state.ts")),
   api(86, "DeleteShareGroupState", "0", "0+", BROKER, () => require("./api/86_delete_share_group_state.ts")),
   api(87, "ReadShareGroupStateSummary", "0-1", "0+", BROKER, () => require("./api/87_read_share_group_state_summary.ts")),
-  api(88, "StreamsGroupHeartbeat", "0", "0+", BROKER, () => require("./api/88_streams_group_heartbeat.ts")),
-  api(89, "StreamsGroupDescribe", "0", "0+", BROKER, () => require("./api/89_streams_group_describe.ts")),
+  api(88, "StreamsGroupHeartbeat", "0-1", "0+", BROKER, () => require("./api/88_streams_group_heartbeat.ts")),
+  api(89, "StreamsGroupDescribe", "0-1", "0+", BROKER, () => require("./api/89_streams_group_describe.ts")),
   api(90, "DescribeShareGroupOffsets", "0-1", "0+", BROKER, () => require("./api/90_describe_share_group_offsets.ts")),
   api(91, "AlterShareGroupOffsets", "0", "0+", BROKER, () => require("./api/91_alter_share_group_offsets.ts")),
   api(92, "DeleteShareGroupOffsets", "0", "0+", BROKER, () => require("./api/92_delete_share_group_offsets.ts")),
+  api(93, "StreamsGroupTopologyDescriptionUpdate", "0", "0+", BROKER, () =>
+    require("./api/93_streams_group_topology_description_update.ts")),
+  api(94, "UnregisterController", "0", "0+", BOTH, () => require("./api/94_unregister_controller.ts")),
 ];
 
 /** Requests that only Millrace's brokers and commands send. */

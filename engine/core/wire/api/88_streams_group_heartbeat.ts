@@ -1,7 +1,8 @@
 /**
  * StreamsGroupHeartbeat (88): membership, topology and tasks of a Streams application (KIP-1071).
  *
- * Version 0, flexible. Null means unchanged.
+ * Versions 0-1, flexible. Null means unchanged. Version 1 has a 64-bit recovery lag, the status MISSING_CLIENT_TAGS,
+ * and a flag that asks for the topology's description (KIP-1331).
  */
 import {
   array,
@@ -46,7 +47,7 @@ export const streamsGroupHeartbeatRequest = message({
   name: "StreamsGroupHeartbeatRequest",
   apiKey: 88,
   type: "request",
-  versions: "0",
+  versions: "0-1",
   flexible: "0+",
   listeners: ["broker"],
   fields: () => ({
@@ -102,7 +103,7 @@ export const streamsGroupHeartbeatResponse = message({
   name: "StreamsGroupHeartbeatResponse",
   apiKey: 88,
   type: "response",
-  versions: "0",
+  versions: "0-1",
   flexible: "0+",
   fields: () => ({
     throttleTimeMs: int32(),
@@ -111,12 +112,14 @@ export const streamsGroupHeartbeatResponse = message({
     memberId: string(),
     memberEpoch: int32(),
     heartbeatIntervalMs: int32(),
-    acceptableRecoveryLag: int32(),
+    acceptableRecoveryLagLegacy: int32({ versions: "0" }),
     taskOffsetIntervalMs: int32(),
+    acceptableRecoveryLag: int64({ versions: "1+", default: -1, ignorable: true }),
     status: nullableArray({ statusCode: int8(), statusDetail: string() }),
     activeTasks: nullableArray(responseTaskIds, { default: null }),
     standbyTasks: nullableArray(responseTaskIds, { default: null }),
     warmupTasks: nullableArray(responseTaskIds, { default: null }),
+    topologyDescriptionRequired: bool({ versions: "1+", default: false }),
     endpointInformationEpoch: int32(),
     partitionsByUserEndpoint: nullableArray(
       {

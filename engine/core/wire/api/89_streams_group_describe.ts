@@ -1,7 +1,7 @@
 /**
  * StreamsGroupDescribe (89): Streams groups with topology, members and tasks (KIP-1071).
  *
- * Version 0, flexible.
+ * Versions 0-1, flexible. Version 1 adds the topology's description (KIP-1331) and the assignor's name (KIP-1357).
  */
 import {
   array,
@@ -9,6 +9,7 @@ import {
   int16,
   int32,
   int64,
+  int8,
   message,
   nullableArray,
   nullableString,
@@ -17,17 +18,19 @@ import {
   struct,
   uint16,
 } from "../schema.ts";
+import { topologyDescription } from "./93_streams_group_topology_description_update.ts";
 
 export const streamsGroupDescribeRequest = message({
   name: "StreamsGroupDescribeRequest",
   apiKey: 89,
   type: "request",
-  versions: "0",
+  versions: "0-1",
   flexible: "0+",
   listeners: ["broker"],
   fields: () => ({
     groupIds: array(string()),
     includeAuthorizedOperations: bool(),
+    includeTopologyDescription: bool({ versions: "1+", default: false }),
   }),
 });
 
@@ -64,7 +67,7 @@ export const streamsGroupDescribeResponse = message({
   name: "StreamsGroupDescribeResponse",
   apiKey: 89,
   type: "response",
-  versions: "0",
+  versions: "0-1",
   flexible: "0+",
   fields: () => ({
     throttleTimeMs: int32(),
@@ -109,6 +112,9 @@ export const streamsGroupDescribeResponse = message({
         isClassic: bool(),
       }),
       authorizedOperations: int32({ default: -0x8000_0000 }),
+      topologyDescription: nullableStruct(topologyDescription, { versions: "1+", default: null }),
+      topologyDescriptionStatus: int8({ versions: "1+", default: 0 }),
+      assignorName: nullableString({ versions: "1+", default: null, ignorable: true }),
     }),
   }),
 });

@@ -37,6 +37,8 @@ export const streamsGroupMetadataValue = message({
     metadataHash: int64(),
     validatedTopologyEpoch: int32({ default: -1, tag: 0 }),
     lastAssignmentConfigs: nullableArray({ key: string(), value: string() }, { tag: 1 }),
+    storedDescriptionTopologyEpoch: int32({ default: -1, tag: 2 }),
+    failedDescriptionTopologyEpoch: int32({ default: -1, tag: 3 }),
   }),
 });
 

@@ -113,7 +113,6 @@ const streamsGroupHeartbeat = guard<typeof streamsGroupHeartbeatRequest, typeof 
       memberId: "",
       memberEpoch: 0,
       heartbeatIntervalMs: 0,
-      acceptableRecoveryLag: 0,
       taskOffsetIntervalMs: 0,
       status: null,
       endpointInformationEpoch: 0,

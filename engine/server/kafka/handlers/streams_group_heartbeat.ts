@@ -135,7 +135,6 @@ const NOTHING = {
   memberId: "",
   memberEpoch: 0,
   heartbeatIntervalMs: 0,
-  acceptableRecoveryLag: 0,
   taskOffsetIntervalMs: 0,
   endpointInformationEpoch: 0,
 } as const;

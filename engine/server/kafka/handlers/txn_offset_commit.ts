@@ -49,7 +49,7 @@ async function handle(request: Request, call: Call): Promise<AnswerOf<typeof txn
       groupId: request.groupId,
       memberId: request.memberId,
       groupInstanceId: request.groupInstanceId,
-      epoch: request.generationId,
+      epoch: request.generationIdOrMemberEpoch,
       retentionMs: NO_RETENTION,
       isTransactional: true,
       apiVersion: call.version,
