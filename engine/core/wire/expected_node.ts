@@ -22,3 +22,16 @@ export function checkExpectedNode(
   if (expectedClusterId !== self.clusterId) return OTHER_CLUSTER;
   return expectedNodeId === self.nodeId ? ErrorCode.NONE : OTHER_NODE;
 }
+
+/** Whether a request has only one of the two IDs of KIP-1242, which is invalid. */
+export function namesHalfANode({ clusterId, nodeId }: ValueOf<typeof apiVersionsRequest>): boolean {
+  return (clusterId === null) !== (nodeId === -1);
+}
+
+/**
+ * Whether a client means to reach another node (KIP-1242). Nodes use `checkExpectedNode` among themselves, because it
+ * also works on controller listeners and with releases that lack version 5.
+ */
+export function isMisrouted({ clusterId, nodeId }: ValueOf<typeof apiVersionsRequest>, self: NodeIdentity): boolean {
+  return clusterId !== null && (clusterId !== self.clusterId || nodeId !== self.nodeId);
+}

@@ -177,6 +177,7 @@ export interface Caller {
 
 /** How the client of one connection says who he is. */
 export interface Login {
+  readonly isAuthenticated: boolean;
   handshake(mechanism: string, version: number): Promise<AnswerOf<typeof saslHandshakeResponse>>;
   authenticate(token: Uint8Array): Promise<AnswerOf<typeof saslAuthenticateResponse>>;
 }

@@ -130,6 +130,10 @@ export class Guard implements Dispatcher, Login {
 
   // --- Login ---------------------------------------------------------------------------------------
 
+  get isAuthenticated(): boolean {
+    return this.#state === "open";
+  }
+
   async handshake(name: string, version: number): Promise<AnswerOf<typeof saslHandshakeResponse>> {
     if (this.#gate.sasl === null) return ILLEGAL_HANDSHAKE;
     const { mechanisms, requestBytesMax } = this.#gate.sasl;

@@ -1,5 +1,5 @@
 /**
- * ApiVersions (18), versions 0-4: which APIs are served in which versions, and which features the cluster
+ * ApiVersions (18), versions 0-5: which APIs are served in which versions, and which features the cluster
  * has finalized.
  *
  * - The answer always carries response header version 0 (KIP-511).
@@ -8,6 +8,8 @@
  * - From version 3 the client names its software; a name or version that is not a plain word gets
  *   INVALID_REQUEST and no keys.
  * - A request that is meant for another node or cluster gets an error and no keys.
+ * - Version 5 names a cluster and a node, or neither (KIP-1242). As in Kafka, only a broker compares them with its
+ *   own, and only once the client has authenticated.
  * - A forwarded request reaches the controller as it is, so only versions that it serves are offered.
  * - Supported features whose lowest level is 0 are left out below version 4 (old clients refuse them);
  *   finalized features of level 0 are left out always. So are those that a Kafka finalized in this
@@ -18,7 +20,7 @@ import { SERVED_FEATURES } from "../../../cluster/metadata/record_versions.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { apiVersionsRequest, apiVersionsResponse } from "../../../core/wire/api/18_api_versions.ts";
 import { findApi } from "../../../core/wire/apis.ts";
-import { checkExpectedNode } from "../../../core/wire/expected_node.ts";
+import { checkExpectedNode, isMisrouted, namesHalfANode } from "../../../core/wire/expected_node.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
 import { MessageReply, sharedApi } from "../call.ts";
 import type { AnswerOf, NodeCall } from "../call.ts";
@@ -29,7 +31,13 @@ const ZERO_LEVELS_SINCE_VERSION = 4;
 
 const API_VERSIONS = findApi(apiVersionsRequest.apiKey)!;
 
-export const apiVersions = sharedApi(API_VERSIONS, apiVersionsRequest, apiVersionsResponse, answerVersions);
+/** A controller listener replaces this handler with one that calls `answerVersions` alone. */
+export const apiVersions = sharedApi(API_VERSIONS, apiVersionsRequest, apiVersionsResponse, (request, call) => {
+  const response = answerVersions(request, call);
+  const isChecked = response.errorCode === ErrorCode.NONE && call.caller.login?.isAuthenticated !== false;
+  if (!isChecked || !isMisrouted(request, call.services.store)) return response;
+  return { errorCode: ErrorCode.REBOOTSTRAP_REQUIRED, apiKeys: [] };
+});
 
 export function answerUnsupportedVersion(call: NodeCall): void {
   const { first, last } = API_VERSIONS.versions;
@@ -47,7 +55,7 @@ export function answerVersions(
 ): AnswerOf<typeof apiVersionsResponse> {
   const { clientSoftwareName: name, clientSoftwareVersion: version } = request;
   const isNamed = SOFTWARE_WORD.test(name) && SOFTWARE_WORD.test(version);
-  if (call.version >= SOFTWARE_SINCE_VERSION && !isNamed) {
+  if ((call.version >= SOFTWARE_SINCE_VERSION && !isNamed) || namesHalfANode(request)) {
     return { errorCode: ErrorCode.INVALID_REQUEST, apiKeys: [] };
   }
   const errorCode = checkExpectedNode(request, call.services.store);
