@@ -18,7 +18,7 @@ export interface CommittedOffset {
   readonly commitTimestampMs: number;
   /** When it expires, where a client of old asked for a retention of its own; -1 as a rule. */
   readonly expireTimestampMs: number;
-  /** ZERO_UUID in records of old, and in commits of transactions. */
+  /** ZERO_UUID in records of old, and in transactional commits of Kafka before 4.4 and of earlier releases. */
   readonly topicId: Uuid;
   /** Where its record stands in the log: which of two commits is the later one. */
   readonly recordOffset: number;

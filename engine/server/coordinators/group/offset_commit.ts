@@ -1,5 +1,4 @@
 import type { Uuid } from "../../../core/base/uuid.ts";
-import { ZERO_UUID } from "../../../core/base/uuid.ts";
 import type { StateRecord } from "../runtime/state_machine.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import type { NewOffset } from "./committed_offset.ts";
@@ -43,16 +42,18 @@ export interface CommitPlan {
 
 /** Since this version a group that does not exist is called so; before it was a wrong generation. */
 const GROUP_ID_NOT_FOUND_SINCE_VERSION = 9;
+/** TxnOffsetCommit has GROUP_ID_NOT_FOUND and STALE_MEMBER_EPOCH from this version on. */
+const TRANSACTIONAL_CODES_SINCE_VERSION = 6;
 
 /**
  * OffsetCommit and TxnOffsetCommit. A code refuses the whole commit. Cases:
  *
  *  A  no group, and no claim to membership: a simple group begins with its first offset
- *  B  no group, but a generation or epoch: ILLEGAL_GENERATION, or GROUP_ID_NOT_FOUND from version 9 on
- *  C  the group refuses: its code; a stale epoch within a transaction is ILLEGAL_GENERATION
+ *  B  no group, but a generation or epoch: ILLEGAL_GENERATION, or GROUP_ID_NOT_FOUND from version 9 on (6 in
+ *     a transaction)
+ *  C  the group refuses: its code; a stale epoch within a transaction is ILLEGAL_GENERATION before version 6
  *  D  the group judges each partition: the first refusal refuses all
  *  E  metadata that is too long: OFFSET_METADATA_TOO_LARGE for that partition alone, unjudged
- *  F  within a transaction, partitions to judge of a topic that does not exist: ILLEGAL_GENERATION
  */
 export function planOffsetCommit(
   group: Group | undefined,
@@ -67,8 +68,6 @@ export function planOffsetCommit(
   for (const topic of commit.topics) {
     const ofTopic: ErrorCode[] = [];
     errorCodes.push(ofTopic);
-    const isUnknown = commit.isTransactional && topic.id === ZERO_UUID;
-    if (isUnknown && judgeOfPartition !== null) return ErrorCode.ILLEGAL_GENERATION; // F
     for (const wanted of topic.partitions) {
       if (wanted.metadata !== null && wanted.metadata.length > rules.metadataLengthMax) {
         ofTopic.push(ErrorCode.OFFSET_METADATA_TOO_LARGE); // E
@@ -87,7 +86,8 @@ export function planOffsetCommit(
 function judge(group: Group | undefined, commit: OffsetCommit): ErrorCode | PartitionJudge {
   if (group === undefined) {
     if (commit.epoch < 0) return ErrorCode.NONE; // A
-    const isTold = !commit.isTransactional && commit.apiVersion >= GROUP_ID_NOT_FOUND_SINCE_VERSION;
+    const since = commit.isTransactional ? TRANSACTIONAL_CODES_SINCE_VERSION : GROUP_ID_NOT_FOUND_SINCE_VERSION;
+    const isTold = commit.apiVersion >= since;
     return isTold ? ErrorCode.GROUP_ID_NOT_FOUND : ErrorCode.ILLEGAL_GENERATION; // B
   }
   const verdict = group.judgeOffsetCommit(commit);
@@ -96,7 +96,7 @@ function judge(group: Group | undefined, commit: OffsetCommit): ErrorCode | Part
 
 function withinTransaction(errorCode: ErrorCode, commit: OffsetCommit): ErrorCode {
   const isStale = errorCode === ErrorCode.STALE_MEMBER_EPOCH && commit.isTransactional;
-  return isStale ? ErrorCode.ILLEGAL_GENERATION : errorCode;
+  return isStale && commit.apiVersion < TRANSACTIONAL_CODES_SINCE_VERSION ? ErrorCode.ILLEGAL_GENERATION : errorCode;
 }
 
 function newOffset(
@@ -111,6 +111,6 @@ function newOffset(
     metadata: wanted.metadata ?? "",
     commitTimestampMs: nowMs,
     expireTimestampMs: commit.retentionMs === -1 ? NO_EXPIRY : nowMs + commit.retentionMs,
-    topicId: commit.isTransactional ? ZERO_UUID : topic.id,
+    topicId: topic.id,
   };
 }

@@ -63,7 +63,7 @@ const offsetCommit = guard<typeof offsetCommitRequest, typeof offsetCommitRespon
 );
 
 /** An unknown topic id passes, so that the handler reports it. */
-function mayUse(rights: Rights, need: typeof READ_TOPIC, image: MetadataImage) {
+export function mayUse(rights: Rights, need: typeof READ_TOPIC, image: MetadataImage) {
   return ({
     name,
     topicId,

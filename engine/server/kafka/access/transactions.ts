@@ -28,6 +28,7 @@ import {
   WRITE_TOPIC,
 } from "../../security/needs.ts";
 import { undescribed } from "../transaction_responses.ts";
+import { mayUse } from "./groups.ts";
 import { CLUSTER_DENIED, GROUP_DENIED, ID_DENIED, TOPIC_DENIED, eachAllowed, guard, filterInTurns } from "./guard.ts";
 import { onEach } from "./rows.ts";
 
@@ -109,13 +110,15 @@ const txnOffsetCommit = guard<typeof txnOffsetCommitRequest, typeof txnOffsetCom
   async (request, { call, go, rights }) => {
     const refuse =
       (errorCode: ErrorCode) =>
-      ({ name, partitions }: (typeof request.topics)[number]) => ({
+      ({ name, partitions, topicId }: (typeof request.topics)[number]) => ({
         name,
+        topicId,
         partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode })),
       });
     if (!rights.allow(WRITE_ID, request.transactionalId)) return { topics: request.topics.map(refuse(NO_ID)) };
     if (!rights.allow(READ_GROUP, request.groupId)) return { topics: request.topics.map(refuse(NO_GROUP)) };
-    const topics = await eachAllowed(call.services, request.topics, ({ name }) => rights.allow(READ_TOPIC, name), {
+    const { services } = call;
+    const topics = await eachAllowed(services, request.topics, mayUse(rights, READ_TOPIC, services.store.image), {
       go: async (allowed) => (await go({ ...request, topics: allowed })).topics,
       refuse: refuse(NO_TOPIC),
     });

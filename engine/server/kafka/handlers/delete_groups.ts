@@ -1,8 +1,9 @@
 /**
- * DeleteGroups (42), versions 0-2: groups without members, with all that they have committed.
+ * DeleteGroups (42), versions 0-3: groups without members, with all that they have committed.
  *
  * NON_EMPTY_GROUP for one that has members, GROUP_ID_NOT_FOUND for one that does not exist. A group named
- * twice is deleted, and answered, once.
+ * twice is deleted, and answered, once. The error message of version 3 stays null: Kafka sets it only when a
+ * topology description plugin fails.
  */
 import { deleteGroupsRequest, deleteGroupsResponse } from "../../../core/wire/api/42_delete_groups.ts";
 import { findApi } from "../../../core/wire/apis.ts";

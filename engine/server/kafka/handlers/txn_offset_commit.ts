@@ -1,16 +1,16 @@
 /**
- * TxnOffsetCommit (28), versions 0-5: places of a group that become committed with the producer's
+ * TxnOffsetCommit (28), versions 0-6: places of a group that become committed with the producer's
  * transaction. Answered when they are durable; they show once the transaction commits.
  *
  * - From version 3 on the consumer's generation or epoch is checked as in OffsetCommit, a stale one being
  *   ILLEGAL_GENERATION.
+ * - Version 6 names topics by ID, and adds UNKNOWN_TOPIC_ID, GROUP_ID_NOT_FOUND and STALE_MEMBER_EPOCH (KIP-1319).
  * - The partition of the offsets topic must take part in the transaction (KIP-890): up to version 4 by
  *   AddOffsetsToTxn, or it is INVALID_TXN_STATE, from version 4 on TRANSACTION_ABORTABLE; version 5 adds it.
  *   A fenced producer is INVALID_PRODUCER_EPOCH.
  * - Below version 5 a request that may be late closes its connection (transaction/late_requests.ts).
  * - Versions 0 and 1 take COORDINATOR_NOT_AVAILABLE for COORDINATOR_LOAD_IN_PROGRESS: early clients crash.
  */
-import { ZERO_UUID } from "../../../core/base/uuid.ts";
 import type { TopicToCommit } from "../../coordinators/group/offset_commit.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import {
@@ -26,6 +26,7 @@ type Request = ValueOf<typeof txnOffsetCommitRequest>;
 
 const LOADING_SINCE_VERSION = 2;
 const EPOCH_BUMP_SINCE_VERSION = 5;
+const TOPIC_IDS_SINCE_VERSION = 6;
 const NO_RETENTION = -1;
 
 export const txnOffsetCommit = servedApi(
@@ -36,7 +37,7 @@ export const txnOffsetCommit = servedApi(
 );
 
 async function handle(request: Request, call: Call): Promise<AnswerOf<typeof txnOffsetCommitResponse>> {
-  const answers = new TopicAnswers("name");
+  const answers = new TopicAnswers(call.version >= TOPIC_IDS_SINCE_VERSION ? "id" : "name");
   const topics = commitable(request, call, answers);
   if (isLate(request, call)) {
     call.caller.abort("a TxnOffsetCommit came on a connection that its sender may have abandoned");
@@ -69,12 +70,15 @@ function isLate({ groupId, producerId, transactionalId }: Request, call: Call): 
 
 /** Of partitions that exist; the rest is answered. */
 function commitable(request: Request, call: Call, answers: TopicAnswers): TopicToCommit[] {
+  const { image } = call.services.store;
+  const byId = call.version >= TOPIC_IDS_SINCE_VERSION;
+  const unknown = byId ? ErrorCode.UNKNOWN_TOPIC_ID : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION;
   const topics: TopicToCommit[] = [];
-  for (const { name, partitions: asked } of request.topics) {
-    const topic = call.services.store.image.topic(name);
+  for (const { name, partitions: asked, topicId } of request.topics) {
+    const topic = byId ? image.topicById(topicId) : image.topic(name);
     if (topic === undefined) {
       for (const { partitionIndex } of asked) {
-        answers.add({ name, id: ZERO_UUID }, partitionIndex, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION);
+        answers.add({ name, id: topicId }, partitionIndex, unknown);
       }
       continue;
     }
@@ -84,7 +88,7 @@ function commitable(request: Request, call: Call, answers: TopicAnswers): TopicT
       leaderEpoch: one.committedLeaderEpoch,
       metadata: one.committedMetadata,
     })));
-    if (partitions.length > 0) topics.push({ name, id: topic.id, partitions });
+    if (partitions.length > 0) topics.push({ name: topic.name, id: topic.id, partitions });
   }
   return topics;
 }

@@ -214,7 +214,8 @@ async function deleteGroups(work: GroupWork): Promise<number> {
           { request: deleteGroupsRequest, response: deleteGroupsResponse },
           { groupsNames: [groupId] },
         );
-        refuseError(answer.results[0]!.errorCode, `group ${groupId}`);
+        const { errorCode, errorMessage } = answer.results[0]!;
+        refuseError(errorCode, `group ${groupId}`, errorMessage);
       });
       deleted.push(groupId);
     } catch (error) {
