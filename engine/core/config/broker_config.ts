@@ -6,6 +6,7 @@ import type {
   TextConfigName,
 } from "./broker_config_table.ts";
 import { BROKER_CONFIGS, REFUSED_BROKER_CONFIGS, findBrokerConfig, findServedConfig } from "./broker_config_table.ts";
+import { ignoredConsumerAssignors } from "./assignor_names.ts";
 import { isInertBrokerConfig } from "./broker_config_inert.ts";
 import { isSecurityConfig } from "./broker_config_security.ts";
 import { contradictionsOf } from "./broker_config_validation.ts";
@@ -300,9 +301,10 @@ export class BrokerConfig {
     const names = [...this.setNames, ...this.#layers.strays];
     const literal = [...this.setNames].filter((name) => providersNamedIn(this.effectiveText(name)!).length > 0)
       .map((name) => `${name} holds a \${...} placeholder as text: name its provider in config.providers`);
+    const general = [...literal, ...ignoredConsumerAssignors(this.list("group.consumer.assignors"))];
     // Most starts set none of these, and need not load the table of all configs.
-    if (!names.some((name) => /^(ssl|sasl|security|listener\.name)\./.test(name))) return literal;
-    return [...literal, ...ineffectiveSecurity(this, names)];
+    if (!names.some((name) => /^(ssl|sasl|security|listener\.name)\./.test(name))) return general;
+    return [...general, ...ineffectiveSecurity(this, names)];
   }
 
   /** Why dynamic values are not in force although they were set, a line for each. */

@@ -1,3 +1,4 @@
+import { checkStreamsAssignors } from "./assignor_names.ts";
 import { define } from "./broker_config_definition.ts";
 import { atLeast, between, listOf, oneOf } from "./config_definition.ts";
 import type { ValueCheck } from "./config_definition.ts";
@@ -6,6 +7,8 @@ import type { ValueCheck } from "./config_definition.ts";
 const MIGRATION_POLICY: ValueCheck = (value) =>
   oneOf("DISABLED", "DOWNGRADE", "UPGRADE", "BIDIRECTIONAL")((value as string).toUpperCase());
 
+const NO_PLUGIN: ValueCheck = (value) => (value === "" ? null : "Java classes cannot be loaded");
+
 /**
  * What the coordinators of groups, transactions and share groups are configured by: Kafka's names,
  * defaults and ranges. On one node a replication factor above one counts as one.
@@ -13,6 +16,7 @@ const MIGRATION_POLICY: ValueCheck = (value) =>
 export const COORDINATOR_CONFIGS = [
   define("add.partitions.to.txn.retry.backoff.max.ms", "int", "100", "How long to retry adding a partition to a transaction while the previous transaction completes.", { check: atLeast(0) }),
   define("group.consumer.assignment.interval.ms", "int", "1000", "The shortest time between two assignments of one consumer group.", { check: atLeast(0), update: "cluster-wide" }),
+  define("group.consumer.assignor.offload.enable", "boolean", "true", "Compute the assignments of consumer groups on a background thread.", { update: "cluster-wide", internal: true }),
   define("group.consumer.assignors", "list", "uniform,range", "The assignors available to consumer groups. The first is the default.", { check: listOf() }),
   define("group.consumer.heartbeat.interval.ms", "int", "5000", "How often members of a consumer group are told to send a heartbeat.", { check: atLeast(1) }),
   define("group.consumer.max.assignment.interval.ms", "int", "15000", "The longest assignment interval that a consumer group may be configured with.", { check: atLeast(0) }),
@@ -31,6 +35,7 @@ export const COORDINATOR_CONFIGS = [
   define("group.max.size", "int", "2147483647", "The maximum number of members in a classic group.", { check: atLeast(1) }),
   define("group.min.session.timeout.ms", "int", "6000", "The shortest session timeout that a member of a classic group may ask for."),
   define("group.share.assignment.interval.ms", "int", "1000", "The shortest time between two assignments of one share group.", { check: atLeast(0), update: "cluster-wide" }),
+  define("group.share.assignor.offload.enable", "boolean", "true", "Compute the assignments of share groups on a background thread.", { update: "cluster-wide", internal: true }),
   define("group.share.assignors", "list", "simple", "The assignor of share groups.", { check: listOf() }),
   define("group.share.delivery.count.limit", "int", "5", "The maximum number of delivery attempts for a record in a share group.", { check: between(2, 10) }),
   define("group.share.heartbeat.interval.ms", "int", "5000", "How often members of a share group are told to send a heartbeat.", { check: atLeast(1) }),
@@ -52,7 +57,10 @@ export const COORDINATOR_CONFIGS = [
   define("group.share.partition.max.record.locks", "int", "2000", "The maximum number of records per partition that a share group may have in flight.", { check: between(100, 10000) }),
   define("group.share.record.lock.duration.ms", "int", "30000", "How long a record that was handed to a share consumer stays locked for it.", { check: between(1000, 3600000) }),
   define("group.share.session.timeout.ms", "int", "45000", "A share group's member that sends no heartbeat for this time is removed.", { check: atLeast(1) }),
+  define("group.streams.acceptable.recovery.lag", "long", "10000", "The changelog lag up to which a member of a streams group counts as caught up. It is sent to members.", { check: atLeast(0), internal: true }),
   define("group.streams.assignment.interval.ms", "int", "1000", "The shortest time between two assignments of one streams group.", { check: atLeast(0), update: "cluster-wide" }),
+  define("group.streams.assignor.offload.enable", "boolean", "true", "Compute the assignments of streams groups on a background thread.", { update: "cluster-wide", internal: true }),
+  define("group.streams.assignors", "list", "sticky", "The task assignors available to streams groups. Only sticky exists.", { check: checkStreamsAssignors }),
   define("group.streams.heartbeat.interval.ms", "int", "5000", "How often members of a streams group are told to send a heartbeat.", { check: atLeast(1) }),
   define("group.streams.initial.rebalance.delay.ms", "int", "3000", "How long a new streams group waits for more members before its first assignment.", { check: atLeast(0) }),
   define("group.streams.max.assignment.interval.ms", "int", "15000", "The longest assignment interval that a streams group may be configured with.", { check: atLeast(0) }),
@@ -60,11 +68,17 @@ export const COORDINATOR_CONFIGS = [
   define("group.streams.max.session.timeout.ms", "int", "60000", "The longest session timeout that a streams group may be configured with.", { check: atLeast(1) }),
   define("group.streams.max.size", "int", "2147483647", "The maximum number of members in a streams group.", { check: atLeast(1) }),
   define("group.streams.max.standby.replicas", "int", "2", "The maximum number of standby replicas that a streams group may be configured with.", { check: atLeast(0) }),
+  define("group.streams.max.warmup.replicas", "int", "20", "The maximum number of warm-up tasks that a streams group may be configured with.", { check: atLeast(0), internal: true }),
   define("group.streams.min.assignment.interval.ms", "int", "0", "The shortest assignment interval that a streams group may be configured with.", { check: atLeast(0) }),
   define("group.streams.min.heartbeat.interval.ms", "int", "5000", "The shortest heartbeat interval that a streams group may be configured with.", { check: atLeast(1) }),
   define("group.streams.min.session.timeout.ms", "int", "45000", "The shortest session timeout that a streams group may be configured with.", { check: atLeast(1) }),
+  define("group.streams.min.task.offset.interval.ms", "int", "15000", "The shortest task offset interval that a streams group may be configured with.", { check: atLeast(1), internal: true }),
   define("group.streams.num.standby.replicas", "int", "0", "Standby replicas of each stateful task of a streams group.", { check: atLeast(0) }),
+  define("group.streams.num.warmup.replicas", "int", "2", "The maximum number of warm-up tasks in a streams group.", { check: atLeast(0), internal: true }),
+  define("group.streams.rack.aware.assignment.tags", "list", "", "The client tags that members of a streams group should have. A member is told which it lacks; the sticky assignor does not place tasks by them.", { check: listOf() }),
   define("group.streams.session.timeout.ms", "int", "45000", "A streams group's member that sends no heartbeat for this time is removed.", { check: atLeast(1) }),
+  define("group.streams.task.offset.interval.ms", "int", "60000", "How often members of a streams group are told to report the offsets of their tasks.", { check: atLeast(1), internal: true }),
+  define("group.streams.topology.description.plugin.class", "class", null, "A Java class that stores topology descriptions. It must not be set.", { check: NO_PLUGIN }),
   define("offset.metadata.max.bytes", "int", "4096", "The maximum size of the metadata committed with an offset, in bytes."),
   define("offsets.commit.timeout.ms", "int", "5000", "The timeout for offset commits and other writes of the group coordinator.", { check: atLeast(1) }),
   define("offsets.retention.check.interval.ms", "long", "600000", "How often to check for expired offsets.", { check: atLeast(1) }),

@@ -4,7 +4,7 @@ import { listenerSettingOf, securityConfigs } from "./broker_config_security.ts"
 import { atLeast, between, oneOf } from "./config_definition.ts";
 
 /**
- * Broker configs of Kafka 4.3 that change nothing here: a server.properties may carry them, and the
+ * Broker configs of Kafka 4.4 that change nothing here: a server.properties may carry them, and the
  * broker says at start that they have no effect. They concern other nodes, thread pools that do not
  * exist, or ways to log in that are not there. They are described to clients, and may be set while running
  * where Kafka allows it, because tools do so.

@@ -1,6 +1,6 @@
 import { DEDUPE_BYTES_PER_THREAD_MIN } from "./broker_config_cleaner.ts";
 import type { ListConfigName, NumberConfigName, TextConfigName } from "./broker_config_table.ts";
-import { GROUP_CONFIGS, GROUP_KINDS } from "./group_config.ts";
+import { ALL_GROUP_CONFIGS, GROUP_KINDS } from "./group_config.ts";
 import { isLoopback } from "./listener.ts";
 import type { ListenerSettings } from "./listener.ts";
 import type { LogConfig } from "./log_config.ts";
@@ -183,8 +183,9 @@ function* groupTimesOf(config: ConfigToValidate): Iterable<Contradiction> {
 
 /** The bounds on per-group configs also apply to the broker's defaults. */
 function* groupBoundsOf(config: ConfigToValidate): Iterable<Contradiction> {
-  for (const { brokerDefault: name, maximum, minimum } of GROUP_CONFIGS.values()) {
-    if (name === null) continue;
+  for (const { brokerDefault, maximum, minimum } of ALL_GROUP_CONFIGS.values()) {
+    if (minimum === null && maximum === null) continue;
+    const name = brokerDefault as NumberConfigName;
     const value = config.number(name);
     const least = minimum === null ? null : config.number(minimum);
     const most = maximum === null ? null : config.number(maximum);

@@ -8,6 +8,16 @@ const WITHOUT_EFFECT: ReadonlySet<string> = new Set([
   // Share groups have only one assignor, and it does not wait for partition state to be initialized.
   "group.share.assignors",
   "group.share.initialize.retry.interval.ms",
+  // Kafka 4.4 defines these for features that it does not have yet: background assignment and warm-up tasks.
+  "consumer.assignor.offload.enable",
+  "group.consumer.assignor.offload.enable",
+  "group.share.assignor.offload.enable",
+  "group.streams.assignor.offload.enable",
+  "group.streams.max.warmup.replicas",
+  "group.streams.num.warmup.replicas",
+  "share.assignor.offload.enable",
+  "streams.assignor.offload.enable",
+  "streams.num.warmup.replicas",
   // Two-phase commit is not offered to clients.
   "transaction.two.phase.commit.enable",
 ]);

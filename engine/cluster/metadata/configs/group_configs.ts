@@ -1,12 +1,14 @@
 import { assert } from "../../../core/base/assert.ts";
 import type { BrokerConfig } from "../../../core/config/broker_config.ts";
+import type { NumberConfigName } from "../../../core/config/broker_config_table.ts";
 import { parseConfigValue } from "../../../core/config/config_definition.ts";
 import type { ConfigValue } from "../../../core/config/config_definition.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
-import { GROUP_CONFIGS, GROUP_KINDS } from "../../../core/config/group_config.ts";
+import { ALL_GROUP_CONFIGS, GROUP_CONFIGS, GROUP_KINDS } from "../../../core/config/group_config.ts";
 import type {
   GroupConfigDefinition,
   GroupFlagName,
+  GroupListName,
   GroupNumberName,
   GroupTextName,
 } from "../../../core/config/group_config.ts";
@@ -25,6 +27,7 @@ export interface GroupConfig {
   number(name: GroupNumberName): number;
   text(name: GroupTextName): string;
   flag(name: GroupFlagName): boolean;
+  list(name: GroupListName): readonly string[];
 }
 
 /**
@@ -34,12 +37,20 @@ export interface GroupConfig {
  */
 export function groupConfig(image: MetadataImage, config: BrokerConfig, groupId: string): GroupConfig {
   const own = image.configs(ConfigResourceType.GROUP, groupId);
-  const value = (name: string) => effectiveValue(config, own, GROUP_CONFIGS.get(name)!);
+  const value = (name: string) => effectiveValue(config, own, ALL_GROUP_CONFIGS.get(name)!);
   return {
     number: (name) => value(name) as number,
     text: (name) => value(name) as string,
     flag: (name) => value(name) as boolean,
+    list: (name) => value(name) as readonly string[],
   };
+}
+
+/** The configs that DescribeConfigs lists for a group: an internal one only if the group or the broker sets it. */
+export function describedGroupConfigs(config: BrokerConfig, own: Values): GroupConfigDefinition[] {
+  return [...ALL_GROUP_CONFIGS.values()].filter(
+    ({ brokerDefault, name }) => GROUP_CONFIGS.has(name) || own.has(name) || config.setNames.has(brokerDefault!),
+  );
 }
 
 /** Members told to come after they were given up would go for ever: there the broker's times hold. */
@@ -53,7 +64,12 @@ function ownOrDefault(config: BrokerConfig, own: Values, definition: GroupConfig
   const text = own.get(definition.name);
   const parsed = text === undefined ? null : parseConfigValue(definition, text);
   if (parsed?.ok === true) return withinBounds(config, definition, parsed.value);
-  if (definition.brokerDefault !== null) return config.number(definition.brokerDefault);
+  const { brokerDefault, type } = definition;
+  if (brokerDefault !== null) {
+    if (type === "int" || type === "long") return config.number(brokerDefault as NumberConfigName);
+    const inherited = parseConfigValue(definition, config.effectiveText(brokerDefault)!);
+    if (inherited.ok) return inherited.value;
+  }
   const fallback = parseConfigValue(definition, definition.fallback!);
   assert(fallback.ok, "a group config whose default is not valid", definition.name);
   return fallback.value;
@@ -97,13 +113,13 @@ export function groupConfigProblems(config: BrokerConfig, values: Values): strin
 
 function sessionRefusal(config: BrokerConfig, own: Values, kind: GroupKind): string | null {
   const names = [`${kind}.session.timeout.ms`, `${kind}.heartbeat.interval.ms`] as const;
-  const [session, heartbeat] = names.map((name) => ownOrDefault(config, own, GROUP_CONFIGS.get(name)!));
+  const [session, heartbeat] = names.map((name) => ownOrDefault(config, own, ALL_GROUP_CONFIGS.get(name)!));
   if (session! > heartbeat!) return null;
   return `${names[0]}=${session} must be greater than ${names[1]}=${heartbeat}`;
 }
 
 function groupValueRefusal(config: BrokerConfig, name: string, text: string): string | null {
-  const definition = GROUP_CONFIGS.get(name);
+  const definition = ALL_GROUP_CONFIGS.get(name);
   if (definition === undefined) return `Unknown group config name: ${name}`;
   const parsed = parseConfigValue(definition, text);
   if (!parsed.ok) return parsed.reason;

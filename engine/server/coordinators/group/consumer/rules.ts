@@ -1,16 +1,17 @@
 import { groupConfig } from "../../../../cluster/metadata/configs/group_configs.ts";
 import type { MetadataImage } from "../../../../cluster/metadata/image.ts";
+import { consumerAssignorsIn } from "../../../../core/config/assignor_names.ts";
 import type { BrokerConfig } from "../../../../core/config/broker_config.ts";
 import type { Assignor } from "./assignor.ts";
 import { ASSIGNORS } from "./assignors.ts";
 import type { ConsumerRules } from "./plan.ts";
 
 /**
- * Names of the assignors that members may ask for; the first is for those that do not. Classes of Java's are
+ * Names of the assignors that members may ask for; the first is for those that do not. Custom classes are
  * not served: where nothing else is configured, Kafka's own two are.
  */
 export function assignorsOf(config: BrokerConfig): string[] {
-  const known = (config.list("group.consumer.assignors") ?? []).filter((name) => ASSIGNORS.has(name));
+  const known = consumerAssignorsIn(config.list("group.consumer.assignors"));
   return known.length > 0 ? known : [...ASSIGNORS.keys()];
 }
 
