@@ -37,6 +37,7 @@ import { SCHEMAS_TOPIC } from "../../core/model/topic_name.ts";
 import { Router } from "./router.ts";
 import { ReplicationThrottle } from "./replication_throttle.ts";
 import { sweepTokens } from "./token_sweep.ts";
+import { FirstBatches } from "./first_batches.ts";
 import { ProduceQueues } from "./produce_queues.ts";
 import { peersOf, standingOf } from "./peer_connections.ts";
 import { firstTargetOf } from "../../core/wire/produce_request.ts";
@@ -90,6 +91,7 @@ export class Broker implements Services {
   readonly sessions: FetchSessionCache;
   readonly replicationThrottle: ReplicationThrottle;
   readonly writes: ProduceQueues;
+  readonly firstBatches: FirstBatches = new FirstBatches();
   readonly deletedTopics: DeletedTopics<Call>;
   readonly apis: readonly ServedApi[];
   readonly scratch = new Uint8Array(FETCH_GATHER_BYTES_MAX);

@@ -24,13 +24,15 @@
  *   meanwhile; what the connection produces next waits then, too.
  * - A request waits for its turn in each data directory whose queue is full. Where that queue has
  *   stalled, its partitions get KAFKA_STORAGE_ERROR. A request that times out there appends nothing.
+ * - After a producer's first batch got a retriable error, its later ones are OUT_OF_ORDER_SEQUENCE_NUMBER
+ *   until that batch comes again: see first_batches.ts.
  * - A topic that validates schema ids refuses a batch with INVALID_RECORD if one record has no valid id.
  * - An append that is not durable within the request's timeout is REQUEST_TIMED_OUT; it may still be.
  */
 import { ZERO_UUID } from "../../../core/base/uuid.ts";
 import type { Uuid } from "../../../core/base/uuid.ts";
 import { Codec } from "../../../core/model/compression.ts";
-import { ErrorCode, errorName } from "../../../core/model/error_code.ts";
+import { ErrorCode, errorName, isRetriable } from "../../../core/model/error_code.ts";
 import { KafkaError, describeError } from "../../../core/model/errors.ts";
 import type { MonotonicMs, Offset } from "../../../core/model/offsets.ts";
 import {
@@ -59,6 +61,7 @@ import type { Call, Reply, ServedApi } from "../call.ts";
 import { WRITE_ID, WRITE_TOPIC } from "../../security/needs.ts";
 import { currentLeaderOf, leadersOf, whyMissing } from "../cluster_view.ts";
 import type { NodeAnswer } from "../cluster_view.ts";
+import { isFirstBatch, producerOf } from "../first_batches.ts";
 import { UNVERIFIED, verifyTransaction } from "./produce_verification.ts";
 import type { Verdict, Verdicts } from "./produce_verification.ts";
 import type { ProduceQueue } from "../produce_queues.ts";
@@ -318,6 +321,30 @@ class ProduceCall implements Reply, Expiry {
     data: PiecedPartition,
     verdicts: Verdicts | null,
   ): PartitionAnswer {
+    const answer = this.#tryAppend(request, topic, data, verdicts);
+    if (!isFirstBatch(data)) return answer;
+    const { firstBatches, sweptAt } = this.#call.services;
+    // A follower refuses a batch that needs preparation only afterwards.
+    const isRetried = isRetriable(answer.errorCode) || this.#partitionOf(topic, data.index)?.isLed !== true;
+    if (isRetried) firstBatches.expectRetry(topic, data, sweptAt);
+    else firstBatches.forget(topic, data);
+    return answer;
+  }
+
+  #overtakesFirstBatch(partition: Partition, topic: PiecedTopic, data: PiecedPartition): boolean {
+    const { firstBatches, sweptAt } = this.#call.services;
+    if (!firstBatches.isOvertaking(topic, data, sweptAt) || !partition.isLed) return false;
+    if (partition.log.producers.lastOf(producerOf(data)) === undefined) return true;
+    firstBatches.forget(topic, data); // another leader has appended it
+    return false;
+  }
+
+  #tryAppend(
+    request: PiecedProduceRequest,
+    topic: PiecedTopic,
+    data: PiecedPartition,
+    verdicts: Verdicts | null,
+  ): PartitionAnswer {
     const answer = new PartitionAnswer(this, data.index);
     const scanned = this.#scanned?.[this.#batchesTaken];
     this.#batchesTaken++;
@@ -334,6 +361,10 @@ class ProduceCall implements Reply, Expiry {
     }
     if (this.#call.services.writes.of(partition.log.backlog).isStalled && partition.isLed) {
       fail(answer, ErrorCode.KAFKA_STORAGE_ERROR, "the partition's disk is stalled");
+      return answer;
+    }
+    if (this.#overtakesFirstBatch(partition, topic, data)) {
+      fail(answer, ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, "the producer's first batch has to be sent again first");
       return answer;
     }
     const appended = partition.log.config.schemaValidation === null
