@@ -53,7 +53,7 @@ export interface Acl {
   readonly patternType: number;
   /** `Type:name`. */
   readonly principal: string;
-  /** An address as Kafka writes it, or `*`. */
+  /** An address as Kafka writes it, a CIDR range, or `*`. */
   readonly host: string;
   readonly operation: number;
   readonly permissionType: number;

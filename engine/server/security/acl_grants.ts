@@ -2,6 +2,7 @@ import type { Acl, OperationSet } from "../../core/model/acl.ts";
 import { PatternType, Permission, WILDCARD, coveredBy } from "../../core/model/acl.ts";
 import { START, WHOLE, lengthBit } from "./pattern_table.ts";
 import type { PatternKind, PatternTable } from "./pattern_table.ts";
+import type { RangeMap } from "./range_map.ts";
 import type { StoredAcl } from "../../cluster/metadata/preserved.ts";
 
 /** The combined effect of ACLs: allowed operations in the low half, denied in the high. 0 means no ACL matches. */
@@ -20,10 +21,12 @@ export function allowedBy(verdict: Verdict): OperationSet {
   return verdict & (FITS - 1) & ~deniedBy(verdict);
 }
 
-/** One principal's ACLs for one resource type, for one host or for all hosts. */
+/** One principal's ACLs for one resource type, for one host, one CIDR range or all hosts. */
 export class Grants {
   /** Additional host-specific ACLs. Only an all-hosts instance has them, and most have none. */
   hosts: Map<string, Grants> | null = null;
+  /** Likewise for CIDR ranges. */
+  ranges: RangeMap<Grants> | null = null;
   readonly #table: PatternTable;
   readonly #id: number;
   #ofEveryName: Verdict = 0;
@@ -38,7 +41,7 @@ export class Grants {
   }
 
   get isEmpty(): boolean {
-    return this.#byPattern.size === 0 && (this.hosts?.size ?? 0) === 0;
+    return this.#byPattern.size === 0 && (this.hosts?.size ?? 0) === 0 && (this.ranges?.size ?? 0) === 0;
   }
 
   hasSome(isWanted: (acl: StoredAcl) => boolean): boolean {

@@ -8,10 +8,13 @@ import {
   WILDCARD,
   includesOperation,
 } from "../../core/model/acl.ts";
+import { addressBits, rangeBits } from "../../core/model/cidr.ts";
 import { Grants, allowedBy, deniedBy } from "./acl_grants.ts";
 import type { Verdict } from "./acl_grants.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import { PatternTable } from "./pattern_table.ts";
+import { RangeMap } from "./range_map.ts";
+import { allowsCidrAcls } from "../../cluster/metadata/record_versions.ts";
 import type { StoredAcl } from "../../cluster/metadata/preserved.ts";
 import { aclOfFrame, isAclKey } from "../../cluster/metadata/preserved.ts";
 import type { SharedMap } from "../../cluster/metadata/shared_map.ts";
@@ -32,6 +35,8 @@ export interface ClientIdentity {
  *  X1  it holds the ACLs of the image that it was given last, each once
  *  X2  DENY overrides ALLOW, regardless of their patterns
  *  X3  if resources without ACLs are open to all, `#patterns` holds the patterns of every principal's ACLs
+ *  X4  a CIDR range matches only at a metadata.version that allows creating one. Earlier releases stored any text as a
+ *      host and matched nobody with a range, so installing this release must not put such an ACL in force
  *
  * Owner: an authorizer. Concurrency: none. Errors: none.
  */
@@ -41,10 +46,17 @@ export class AclIndex {
   readonly #isAllowedWithoutAcl: boolean;
   readonly #table = new PatternTable();
   #nextId = 0;
+  #matchesRanges = false;
+  #rangeCount = 0;
   #followed: SharedMap<Uint8Array> | null = null;
 
   constructor({ isAllowedWithoutAcl }: { readonly isAllowedWithoutAcl: boolean }) {
     this.#isAllowedWithoutAcl = isAllowedWithoutAcl;
+  }
+
+  /** How many ACLs have a CIDR range that is not in force (X4). */
+  get dormantCount(): number {
+    return this.#matchesRanges ? 0 : this.#rangeCount;
   }
 
   /** Applies the changes since the last image. Returns whether any ACL changed. */
@@ -58,8 +70,12 @@ export class AclIndex {
    * `follow`, one ACL at a time; each step says whether it changed the index. It must end before the next one begins.
    * In this order, no state in between allows what both images deny.
    */
-  *followInSteps({ parts: { preserved } }: MetadataImage): Generator<boolean, void, undefined> {
-    if (preserved === this.#followed) return;
+  *followInSteps({ metadataVersion, parts: { preserved } }: MetadataImage): Generator<boolean, void, undefined> {
+    const matchesRanges = allowsCidrAcls(metadataVersion);
+    if (this.#rangeCount === 0) this.#matchesRanges = matchesRanges;
+    // No order is safe when stored ranges come into force together with other changes, so that takes one step.
+    const isOneStep = matchesRanges !== this.#matchesRanges;
+    if (preserved === this.#followed && !isOneStep) return;
     const [newDenies, newAllows, oldAllows, oldDenies]: StoredAcl[][] = [[], [], [], []];
     const isAllow = ({ permissionType }: StoredAcl): boolean => permissionType === Permission.ALLOW;
     for (const { before, key, now } of preserved.differencesFrom(this.#followed)) {
@@ -71,13 +87,15 @@ export class AclIndex {
     }
     for (const acl of newDenies.concat(newAllows)) {
       this.#add(acl);
-      yield true;
+      if (!isOneStep) yield true;
     }
     for (const acl of oldAllows.concat(oldDenies)) {
       this.#remove(acl);
-      yield true;
+      if (!isOneStep) yield true;
     }
     this.#followed = preserved;
+    this.#matchesRanges = matchesRanges;
+    if (isOneStep) yield true;
   }
 
   /** Returns the operations that `client` may perform on the named resource. */
@@ -94,7 +112,20 @@ export class AclIndex {
 
   #verdictOf({ host, principal }: ClientIdentity, type: ResourceType, name: string): Verdict {
     const byPrincipal = this.#byType.get(type);
-    return verdictAt(byPrincipal?.get(principal), host, name) | verdictAt(byPrincipal?.get(ANY_PRINCIPAL), host, name);
+    const own = this.#verdictAt(byPrincipal?.get(principal), host, name);
+    return own | this.#verdictAt(byPrincipal?.get(ANY_PRINCIPAL), host, name);
+  }
+
+  #verdictAt(grants: Grants | undefined, host: string, name: string): Verdict {
+    if (grants === undefined) return 0;
+    const verdict = grants.about(name) | (grants.hosts?.get(host)?.about(name) ?? 0);
+    if (grants.ranges === null) return verdict;
+    return this.#ofRanges(grants, host).reduce((sum, ofRange) => sum | ofRange.about(name), verdict);
+  }
+
+  #ofRanges({ ranges }: Grants, host: string): Grants[] {
+    const address = this.#matchesRanges && ranges !== null ? addressBits(host) : null;
+    return address === null ? [] : ranges!.containing(address);
   }
 
   /**
@@ -107,7 +138,7 @@ export class AclIndex {
     const byPrincipal = this.#byType.get(type);
     const sides = [principal, ANY_PRINCIPAL]
       .flatMap((one) => byPrincipal?.get(one) ?? [])
-      .flatMap((grants) => [grants, grants.hosts?.get(host) ?? []].flat());
+      .flatMap((grants) => [grants, grants.hosts?.get(host) ?? [], this.#ofRanges(grants, host)].flat());
     const isAllowing = (acl: StoredAcl): boolean =>
       acl.permissionType === Permission.ALLOW && (acl.operation === operation || acl.operation === Operation.ALL);
     const isOverruled = (acl: StoredAcl): boolean =>
@@ -120,25 +151,28 @@ export class AclIndex {
   }
 
   #add(acl: StoredAcl): void {
-    this.#change(acl, (grants) => grants.add(acl));
+    this.#change(acl, 1, (grants) => grants.add(acl));
   }
 
   #remove(acl: StoredAcl): void {
-    this.#change(acl, (grants) => grants.remove(acl));
+    this.#change(acl, -1, (grants) => grants.remove(acl));
   }
 
   /** Applies `change` to every index entry that the ACL belongs to. */
-  #change({ host, principal, resourceType }: StoredAcl, change: (grants: Grants) => void): void {
+  #change({ host, principal, resourceType }: StoredAcl, count: 1 | -1, change: (grants: Grants) => void): void {
+    const range = rangeBits(host);
+    if (range !== null) this.#rangeCount += count;
     const byPrincipal = this.#byType.get(resourceType) ?? new Map<string, Grants>();
     this.#byType.set(resourceType, byPrincipal);
     this.#changeIn(byPrincipal, principal, (grants) => {
       if (host === WILDCARD) change(grants);
+      else if (range !== null) this.#changeIn((grants.ranges ??= new RangeMap<Grants>()), range, change);
       else this.#changeIn((grants.hosts ??= new Map<string, Grants>()), host, change);
     });
     if (this.#isAllowedWithoutAcl) this.#changeIn(this.#patterns, resourceType, change);
   }
 
-  #changeIn<Key>(all: Map<Key, Grants>, key: Key, change: (grants: Grants) => void): void {
+  #changeIn<Key>(all: GrantsByKey<Key>, key: Key, change: (grants: Grants) => void): void {
     const grants = all.get(key) ?? new Grants(this.#table, this.#nextId++);
     change(grants);
     if (grants.isEmpty) all.delete(key);
@@ -146,6 +180,8 @@ export class AclIndex {
   }
 }
 
-function verdictAt(grants: Grants | undefined, host: string, name: string): Verdict {
-  return grants === undefined ? 0 : grants.about(name) | (grants.hosts?.get(host)?.about(name) ?? 0);
+interface GrantsByKey<Key> {
+  get(key: Key): Grants | undefined;
+  set(key: Key, grants: Grants): void;
+  delete(key: Key): void;
 }

@@ -2,12 +2,14 @@ import { eachSteps, filterSteps, finishNow, mapSteps } from "../../core/base/ste
 import type { Stepwise } from "../../core/base/steps.ts";
 import type { Acl } from "../../core/model/acl.ts";
 import { CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD } from "../../core/model/acl.ts";
+import { isCidr, parseRange } from "../../core/model/cidr.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import type { Outcome, Plan, PlanContext } from "../../cluster/metadata/plans/plan.ts";
 import { DONE, refused } from "../../cluster/metadata/plans/plan.ts";
 import type { StoredAcl } from "../../cluster/metadata/preserved.ts";
+import { allowsCidrAcls } from "../../cluster/metadata/record_versions.ts";
 import type { MetadataRecord } from "../../cluster/metadata/records.ts";
 import { AclLookup } from "./acl_lookup.ts";
 
@@ -56,6 +58,8 @@ export function* aclCreationSteps(
   const results = yield* mapSteps(creations, (acl) => {
     const reason = creationRefusal(acl);
     if (reason !== null) return refused(ErrorCode.INVALID_REQUEST, reason);
+    const badHost = hostRefusal(acl.host, image.metadataVersion);
+    if (badHost !== null) return badHost;
     const text = aclText(acl);
     if (known.has(text)) return DONE;
     known.add(text);
@@ -180,6 +184,22 @@ function creationRefusal(acl: Acl): string | null {
   return principal.includes(":")
     ? null
     : `Could not parse principal from \`${principal}\`: write it as Type:name, such as User:alice.`;
+}
+
+function hostRefusal(host: string, metadataVersion: number): Outcome | null {
+  if (host === "") return refused(ErrorCode.INVALID_REQUEST, "Host pattern cannot be null or empty");
+  if (!isCidr(host)) return null;
+  if (!allowsCidrAcls(metadataVersion)) {
+    return refused(
+      ErrorCode.UNSUPPORTED_VERSION,
+      "CIDR-based ACL host patterns require metadata version 4.4-IV1 or higher. " +
+        "Once all nodes are upgraded, raise it with `millrace features upgrade --release-version 4.4`.",
+    );
+  }
+  const range = parseRange(host);
+  return "bits" in range
+    ? null
+    : refused(ErrorCode.INVALID_REQUEST, `Invalid CIDR notation '${host}': ${range.problem}`);
 }
 
 function fieldsOf(acl: Acl): Acl {

@@ -113,12 +113,16 @@ export class Authorizer {
 
   *#follow(image: MetadataImage): Generator<void, void, undefined> {
     this.#followed = image;
+    const dormantBefore = this.#index.dormantCount;
     for (const hasChanged of this.#index.followInSteps(image)) {
       if (hasChanged && this.#generation !== NOT_LOADED) this.#generation++;
       yield;
     }
     if (this.#generation === NOT_LOADED && image.position.offset >= 0) this.#generation++;
     this.#underWay = null;
+    const count = this.#index.dormantCount;
+    if (count <= dormantBefore) return;
+    this.#logger.warn("ACLs with a CIDR range as host match no client until metadata.version is 4.4-IV1", { count });
   }
 
   isSuperUser(principal: string): boolean {

@@ -2,6 +2,7 @@
 import { ANY_PRINCIPAL, CLUSTER_NAME, Operation, PatternType, Permission } from "../../core/model/acl.ts";
 import { ResourceType, SUBJECT_ACL_PREFIX, WILDCARD, coveredBy, includesOperation } from "../../core/model/acl.ts";
 import type { Acl } from "../../core/model/acl.ts";
+import { isInRange } from "../../core/model/cidr.ts";
 import type { AuthorizerSettings } from "../../core/config/authorizer_settings.ts";
 import type { AclChange, AclRow } from "./browser/api.ts";
 import { Refusal } from "./refusal.ts";
@@ -71,6 +72,7 @@ export function managesAcls(
   settings: AuthorizerSettings,
   principal: string,
   host: string,
+  matchesRanges: boolean = true,
 ): boolean {
   if (settings.superUsers.has(principal)) return true;
   const ofCluster = acls.filter(
@@ -79,9 +81,9 @@ export function managesAcls(
       (patternType === PatternType.PREFIXED ? CLUSTER_NAME.startsWith(name) : [CLUSTER_NAME, WILDCARD].includes(name)),
   );
   if (ofCluster.length === 0) return settings.isAllowedWithoutAcl;
-  const own = ofCluster.filter(
-    (acl) => [principal, ANY_PRINCIPAL].includes(acl.principal) && [host, WILDCARD].includes(acl.host),
-  );
+  const isOfHost = (acl: Acl): boolean =>
+    [host, WILDCARD].includes(acl.host) || (matchesRanges && isInRange(host, acl.host));
+  const own = ofCluster.filter((acl) => [principal, ANY_PRINCIPAL].includes(acl.principal) && isOfHost(acl));
   const has = (permission: Permission, operation: Operation): boolean =>
     own.some(
       (acl) => acl.permissionType === permission && includesOperation(coveredBy(acl.operation, permission), operation),

@@ -8,6 +8,7 @@ import { createAclsRequest, createAclsResponse } from "../../core/wire/api/30_cr
 import { deleteAclsRequest, deleteAclsResponse } from "../../core/wire/api/31_delete_acls.ts";
 import { Turn } from "../../io/async/turn.ts";
 import { plainAddress } from "../../io/net.ts";
+import { allowsCidrAcls } from "../../cluster/metadata/record_versions.ts";
 import { clientHostOf } from "../../server/net/client_host.ts";
 import { ALTER_CLUSTER, DESCRIBE_CLUSTER } from "../../server/security/needs.ts";
 import { aclKey, aclsOf, managesAcls, rowOf } from "./acl_rows.ts";
@@ -47,10 +48,12 @@ export async function planAcls(context: RequestContext, change: AclChange): Prom
   const keys = new Set(changed.map(aclKey));
   const after = change.action === "add" ? [...before, ...changed] : before.filter((acl) => !keys.has(aclKey(acl)));
   const principal = formatPrincipal(rights.principal);
+  const manages = (acls: readonly Acl[], host: string): boolean =>
+    managesAcls(acls, settings, principal, host, allowsCidrAcls(broker.store.image.metadataVersion));
   // The web UI checks the browser's address, and the broker checks that of the web UI.
   const locksOut = [peer, link.ownAddress]
     .map((address) => clientHostOf(plainAddress(address)).slice(1))
-    .some((host) => managesAcls(before, settings, principal, host) && !managesAcls(after, settings, principal, host));
+    .some((host) => manages(before, host) && !manages(after, host));
   const loss = `After this change you (${principal}) can no longer manage ACLs here.`;
   return { warning: locksOut ? `${loss} Only a super user or another administrator could undo it.` : null };
 }

@@ -6,6 +6,21 @@ const NAMES = ["a", "ab", "abc", "abd", "b", "ba", "*", "*a", "a*", "kafka-clust
 const PRINCIPALS = ["User:alice", "User:bob", "User:*", "Group:alice", "User:a:b"];
 const HOSTS = ["*", "10.0.0.1", "10.0.0.2", "0:0:0:0:0:0:0:1"];
 
+/** Each range, with the clients that it contains. */
+const RANGES: Readonly<Record<string, readonly string[]>> = {
+  "0.0.0.0/0": ["10.0.0.1", "10.0.0.2", "10.0.0.255", "200.1.2.3"],
+  "10.0.0.0/24": ["10.0.0.1", "10.0.0.2", "10.0.0.255"],
+  "10.0.0.77/24": ["10.0.0.1", "10.0.0.2", "10.0.0.255"],
+  "10.0.0.2/31": ["10.0.0.2"],
+  "10.0.0.1/32": ["10.0.0.1"],
+  "128.0.0.0/1": ["200.1.2.3"],
+  "::/0": ["0:0:0:0:0:0:0:1", "2001:db8:0:0:0:0:0:7", "2001:db9:0:0:0:0:0:7"],
+  "::1/128": ["0:0:0:0:0:0:0:1"],
+  "2001:DB8::/32": ["2001:db8:0:0:0:0:0:7"],
+  "2001:db8::/31": ["2001:db8:0:0:0:0:0:7", "2001:db9:0:0:0:0:0:7"],
+};
+const CLIENTS = [...RANGES["0.0.0.0/0"]!, ...RANGES["::/0"]!];
+
 export interface Question {
   readonly resourceType: number;
   readonly name: string;
@@ -24,6 +39,20 @@ export function randomAcl(chance: Chance): Acl {
     operation: chance.is(0.2) ? 2 : 3 + chance.below(13),
     permissionType: chance.is(0.3) ? 2 : 3,
   };
+}
+
+/** Half of these have a CIDR range as host. */
+export function randomAclWithRanges(chance: Chance): Acl {
+  const acl = randomAcl(chance);
+  return chance.is(0.5) ? acl : { ...acl, host: chance.one(Object.keys(RANGES)) };
+}
+
+export function randomQuestionForRanges(chance: Chance): Question {
+  return { ...randomQuestion(chance), host: chance.one(CLIENTS) };
+}
+
+function isOfHost(host: string, asked: Question): boolean {
+  return host === "*" || host === asked.host || RANGES[host]?.includes(asked.host) === true;
 }
 
 export function randomQuestion(chance: Chance): Question {
@@ -47,8 +76,7 @@ export function judge(acls: readonly Acl[], asked: Question, isAllowedWithoutAcl
   );
   if (about.length === 0) return isAllowedWithoutAcl;
   const ofAsker = about.filter(
-    ({ host, principal }) =>
-      (principal === "User:*" || principal === asked.principal) && (host === "*" || host === asked.host),
+    ({ host, principal }) => (principal === "User:*" || principal === asked.principal) && isOfHost(host, asked),
   );
   const isDenied = ofAsker.some(
     ({ operation, permissionType }) => permissionType === 2 && (operation === 2 || operation === asked.operation),
@@ -69,7 +97,7 @@ export function judgeAny(acls: readonly Acl[], asked: Question): boolean {
     ({ host, operation, principal, resourceType }) =>
       resourceType === asked.resourceType &&
       (principal === "User:*" || principal === asked.principal) &&
-      (host === "*" || host === asked.host) &&
+      isOfHost(host, asked) &&
       (operation === 2 || operation === asked.operation),
   );
   const [denied, allowed] = [2, 3].map((permission) =>

@@ -40,6 +40,7 @@ const REMEDIES: readonly Entry[] = [
   ["tools/admin/replicas/reassign_verify.ts", "--verify again", followed(MOVES, "verified again")],
   ["tools/admin/replicas/replica_directories.ts", "--additional", open("needs a replica that arrives after the timeout")],
   ["tools/admin/replicas/rebalance.ts", "gone for good", REMOVED],
+  ["server/security/acls.ts", "--release-version", followed("system/remedies/acl_ranges.test.ts", "its refusal names")],
   ["cli/backup/backup_command.ts", "--full", repeated(BACKUPS, "is mended by --full")],
   ["cli/backup/backup_command.ts", "--take-over", followed(LINEAGE, "only when told to")],
   ["cli/backup/recover_topics.ts", "--topic ID", followed(TIERED, "recovered by its ID")],

@@ -27,6 +27,7 @@ Examples:
   millrace acls --add --allow-principal User:alice --producer --topic events
   millrace acls --add --allow-principal User:bob --consumer --topic events --group billing
   millrace acls --add --allow-principal User:eve --topic logs- --resource-pattern-type prefixed
+  millrace acls --add --allow-principal User:app --allow-host 10.0.0.0/8 --topic events
   millrace acls --list --topic events --resource-pattern-type match
   millrace acls --remove --topic events --force`,
   async run(flags, _positionals, terminal) {

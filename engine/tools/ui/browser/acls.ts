@@ -83,7 +83,7 @@ function resourceOf({ name, pattern, type }: AclRow): Child {
 
 function addDialog(done: () => void): void {
   const principal = h("input", { required: true, placeholder: "User:alice", autocapitalize: "none" });
-  const host = h("input", { required: true, value: "*" });
+  const host = h("input", { required: true, value: "*", placeholder: "*, 10.0.0.1 or 10.0.0.0/8" });
   const permission = select(["allow", "deny"].map((each) => [each, each]));
   const type = select(TYPES, chosen("type"));
   const name = h("input", { required: true, placeholder: "* for all", autocapitalize: "none" });
@@ -100,7 +100,13 @@ function addDialog(done: () => void): void {
   type.onchange = arrange;
   arrange();
   const content = [
-    h("div.row.even", {}, field("Principal", principal), field("Host", host), field("Permission", permission)),
+    h(
+      "div.row.even",
+      {},
+      field("Principal", principal),
+      field("Host or CIDR range", host),
+      field("Permission", permission),
+    ),
     h("div.row.even", {}, field("Resource", type), field("Name", name), field("Match", pattern)),
     boxes,
   ];

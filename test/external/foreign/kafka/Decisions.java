@@ -1,5 +1,7 @@
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
+import java.lang.reflect.InvocationTargetException;
+import java.lang.reflect.Method;
 import java.net.InetAddress;
 import java.util.HashMap;
 import java.util.List;
@@ -14,7 +16,8 @@ import org.apache.kafka.common.resource.ResourcePattern;
 import org.apache.kafka.common.resource.ResourceType;
 import org.apache.kafka.common.security.auth.KafkaPrincipal;
 import org.apache.kafka.common.security.auth.SecurityProtocol;
-import org.apache.kafka.common.utils.SecurityUtils;
+import org.apache.kafka.common.utils.internals.SecurityUtils;
+import org.apache.kafka.controller.AclControlManager;
 import org.apache.kafka.metadata.authorizer.StandardAcl;
 import org.apache.kafka.metadata.authorizer.StandardAuthorizer;
 import org.apache.kafka.server.authorizer.Action;
@@ -40,6 +43,17 @@ public class Decisions {
     return authorizer;
   }
 
+  static String validation(String host) throws Exception {
+    Method validate = AclControlManager.class.getDeclaredMethod("validateHostPattern", String.class, boolean.class);
+    validate.setAccessible(true);
+    try {
+      validate.invoke(null, host, true);
+      return "valid";
+    } catch (InvocationTargetException refusal) {
+      return refusal.getCause().getMessage();
+    }
+  }
+
   public static void main(String[] args) throws Exception {
     BufferedReader lines = new BufferedReader(new InputStreamReader(System.in, "UTF-8"));
     StringBuilder answers = new StringBuilder();
@@ -52,6 +66,7 @@ public class Decisions {
         case "acl" -> acls.put(new Uuid(1, acls.size()), new StandardAcl(ResourceType.fromCode(Byte.parseByte(field[1])), field[2],
           PatternType.fromCode(Byte.parseByte(field[3])), field[4], field[5],
           AclOperation.fromCode(Byte.parseByte(field[6])), AclPermissionType.fromCode(Byte.parseByte(field[7]))));
+        case "host" -> answers.append(validation(field[1])).append("\n");
         case "load" -> {
           authorizer = byOpenness.computeIfAbsent(field[1], Decisions::authorizer);
           authorizer.loadSnapshot(acls);
