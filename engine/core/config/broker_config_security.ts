@@ -72,6 +72,18 @@ const definitions = (): readonly BrokerConfigDefinition[] => [
     "The SASL mechanism for connections between brokers.",
     { update: "per-broker" },
   ),
+  define(
+    "sasl.oauthbearer.allow.unverified.audience",
+    "boolean",
+    "false",
+    "Accept tokens for any audience if sasl.oauthbearer.expected.audience is not set.",
+  ),
+  define(
+    "sasl.oauthbearer.allow.unverified.issuer",
+    "boolean",
+    "false",
+    "Accept tokens of any issuer, without a warning, if sasl.oauthbearer.expected.issuer is not set.",
+  ),
   define("sasl.oauthbearer.clock.skew.seconds", "int", "30", "How far the clock of an identity provider may be off."),
   define(
     "sasl.oauthbearer.expected.audience",

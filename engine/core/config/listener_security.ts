@@ -46,6 +46,8 @@ export interface TokenRules extends JwtRules {
   /** Null: tokens are not signed. */
   readonly keysUrl: string | null;
   readonly keysRefreshMs: number;
+  /** The operator means to leave the issuer unset. */
+  readonly allowsUnverifiedIssuer: boolean;
   /** TLS settings for the identity provider, from the `ssl.*` options of the JAAS entry. */
   readonly keysTls: TlsSettings;
 }
@@ -200,12 +202,18 @@ function readTokens(prefix: string, textOf: SettingText, problems: string[]): Of
     keysRefreshMs: Number(own("sasl.oauthbearer.jwks.endpoint.refresh.ms")),
     issuer: own("sasl.oauthbearer.expected.issuer")?.trim() || null,
     audiences: listOf(own("sasl.oauthbearer.expected.audience")),
+    allowsUnverifiedIssuer: isTrue(own("sasl.oauthbearer.allow.unverified.issuer")),
+    allowsUnverifiedAudience: isTrue(own("sasl.oauthbearer.allow.unverified.audience")),
     subjectClaim: own("sasl.oauthbearer.sub.claim.name")!,
     scopeClaim: own("sasl.oauthbearer.scope.claim.name")!,
     clockSkewMs: Number(own("sasl.oauthbearer.clock.skew.seconds")) * 1000,
   };
   const sessionMsMax = Number(own("connections.max.reauth.ms") ?? 0);
   return { name: OAUTHBEARER, jaas: null, tokens, sessionMsMax };
+}
+
+function isTrue(text: string | null): boolean {
+  return text?.trim().toLowerCase() === "true";
 }
 
 function listOf(text: string | null): string[] {

@@ -15,6 +15,8 @@ export interface JwtRules {
   readonly issuer: string | null;
   /** The token must name one of these. If the list is empty, the token must have no audience. */
   readonly audiences: readonly string[];
+  /** With an empty list, the token may have any audience instead. */
+  readonly allowsUnverifiedAudience?: boolean;
   readonly subjectClaim: string;
   readonly scopeClaim: string;
   readonly clockSkewMs: number;
@@ -76,7 +78,8 @@ export function validateClaims(
   }
   const tokenAudiences = aud == null ? [] : Array.isArray(aud) ? aud : [aud];
   const hasExpectedAudience = tokenAudiences.some((one) => audiences.includes(one as string));
-  if (audiences.length + tokenAudiences.length > 0 && !hasExpectedAudience) {
+  const checksAudience = audiences.length > 0 || (tokenAudiences.length > 0 && rules.allowsUnverifiedAudience !== true);
+  if (checksAudience && !hasExpectedAudience) {
     return "its audience is not in sasl.oauthbearer.expected.audience";
   }
   const scope = claims[scopeClaim];

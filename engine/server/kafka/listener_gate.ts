@@ -128,9 +128,15 @@ function signersOf(rules: TokenRules, { clock, logger }: GateOptions): Signers {
     logger.warn("unsigned tokens are accepted: anyone can impersonate a user; use this only in tests");
     return UNSIGNED;
   }
-  if (issuer === null || audiences.length === 0) {
-    const settings = "sasl.oauthbearer.expected.issuer and sasl.oauthbearer.expected.audience";
-    logger.warn(`tokens issued for other services may be accepted: set ${settings}`);
+  const unverified = {
+    issuer: issuer === null && !rules.allowsUnverifiedIssuer,
+    audience: audiences.length === 0 && rules.allowsUnverifiedAudience !== true,
+  };
+  for (const [claim, isUnverified] of Object.entries(unverified)) {
+    if (!isUnverified) continue;
+    const [expected, allow] = [`sasl.oauthbearer.expected.${claim}`, `sasl.oauthbearer.allow.unverified.${claim}`];
+    const advice = `set ${expected}; Apache Kafka 4.4 does not start without it or ${allow}=true`;
+    logger.warn(`tokens issued for other services may be accepted: ${advice}`);
   }
   return new Jwks({ url: new URL(keysUrl), refreshMs, tls, clock, onProblem: (text) => logger.warn(text) });
 }

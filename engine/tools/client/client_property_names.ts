@@ -29,6 +29,7 @@ const OTHER_SECURITY = words(`
   sasl.oauthbearer.expected.issuer sasl.oauthbearer.header.urlencode sasl.oauthbearer.config
   sasl.oauthbearer.method sasl.oauthbearer.client.id sasl.oauthbearer.client.secret
   sasl.oauthbearer.extensions sasl.oauthbearer.grant.type sasl.oauthbearer.metadata.authentication.type
+  sasl.oauthbearer.allow.unverified.audience sasl.oauthbearer.allow.unverified.issuer
   enable.sasl.oauthbearer.unsecure.jwt`);
 
 /** Tuning properties of producers, consumers and admin clients. The commands use flags instead. */

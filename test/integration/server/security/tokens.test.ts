@@ -9,6 +9,7 @@ import { Kafka, logLevel } from "kafkajs";
 import { OauthExchange } from "../../../../engine/server/security/oauth_exchange.ts";
 import { Client } from "../../../../engine/cluster/client/client.ts";
 import { SystemClock } from "../../../../engine/io/clock.ts";
+import { SILENT_LOGGER } from "../../../../engine/io/logger.ts";
 import { saslHandshakeRequest, saslHandshakeResponse } from "../../../../engine/core/wire/api/17_sasl_handshake.ts";
 import {
   saslAuthenticateRequest,
@@ -251,6 +252,28 @@ test("unsigned tokens are taken where their handler is named", async () => {
   ).toMatchObject({ code: 0 });
   expect(await logIn(rsa(body), "", open)).toMatchObject({ code: 58 });
   await open.stop();
+});
+
+test.each([
+  { allows: "false", expected: "", code: 58, warnings: ["issuer", "audience"] },
+  { allows: "true", expected: "", code: 0, warnings: [] },
+  { allows: "true", expected: "other", code: 58, warnings: [] },
+])("allow.unverified=$allows with the expected audience '$expected'", async ({ allows, code, expected, warnings }) => {
+  const warned: string[] = [];
+  const warn = (text: string): void =>
+    void warned.push(...(/allow\.unverified\.(\w+)=true/.exec(text)?.slice(1) ?? []));
+  const properties = {
+    "listener.name.login.sasl.enabled.mechanisms": "OAUTHBEARER",
+    "listener.name.login.oauthbearer.sasl.server.callback.handler.class":
+      "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler",
+    "sasl.oauthbearer.jwks.endpoint.url": `http://127.0.0.1:${provider.port}/keys`,
+    "sasl.oauthbearer.expected.audience": expected,
+    "sasl.oauthbearer.allow.unverified.issuer": allows,
+    "listener.name.login.oauthbearer.sasl.oauthbearer.allow.unverified.audience": allows,
+  };
+  const broker = await startSecured(properties, { logger: { ...SILENT_LOGGER, warn } });
+  expect((await logIn(rsa(claims()), "", broker).finally(() => broker.stop())).code).toBe(code);
+  expect(warned).toEqual([...warnings]);
 });
 
 test("an empty expected issuer is unset, as in Kafka", async () => {
