@@ -1,5 +1,5 @@
 /** Resolves the machine-dependent parts of a server.properties before it is validated. */
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync, realpathSync } from "node:fs";
 import { hostname } from "node:os";
 import { join, resolve, sep } from "node:path";
 import { placeholdersReplaced, readProviders } from "../../core/config/config_providers.ts";
@@ -47,11 +47,18 @@ function lookUp({ allowedPaths, allowedVariables, kind }: Provider, path: string
     return found(process.env[key], `the environment has no variable ${key}`);
   }
   if (kind === "directory" && key.includes(sep)) throw new UsageError(`${key} is not a file name`);
-  const isInside = (allowed: string) => join(resolve(path), sep).startsWith(join(resolve(allowed), sep));
+  // The path that is checked is the one that is read, or a symbolic link could lead out of the allowed ones.
+  const target = allowedPaths === null ? path : realPathOf(path);
+  const isInside = (allowed: string) => join(target, sep).startsWith(join(realPathOf(allowed), sep));
   if (allowedPaths?.some(isInside) === false) throw new UsageError(`${path} is outside its allowed.paths`);
-  if (kind === "directory") return readFileSync(join(path, key), "utf8");
-  const text = readFileSync(path, "utf8").replace(/^\ufeff/, "");
+  if (kind === "directory") return readFileSync(join(target, key), "utf8");
+  const text = readFileSync(target, "utf8").replace(/^\ufeff/, "");
   return found(parseProperties(text).get(key), `${path} has no property ${key}`);
+}
+
+function realPathOf(path: string): string {
+  const absolute = resolve(path);
+  return existsSync(absolute) ? realpathSync(absolute) : absolute;
 }
 
 /** Throws for a missing value. Kafka would keep the placeholder and use it as the password. */

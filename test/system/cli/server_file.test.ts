@@ -1,6 +1,6 @@
 /** Tests server config files and flags that Kafka accepts, and similar-looking invalid ones. */
 import { describe, expect, test } from "bun:test";
-import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { connect } from "node:tls";
@@ -101,6 +101,19 @@ describe("config.providers", () => {
     const { code, error } = await millrace(["format", "--config", server(...providers, ...lines)]);
     expect(code).toBe(1);
     for (const text of [who, what]) expect(error).toContain(text);
+  });
+
+  test("allowed.paths applies to where a symbolic link leads", async () => {
+    const allowed = world.newFolder();
+    mkdirSync(allowed, { recursive: true });
+    const link = join(allowed, "link");
+    symlinkSync(secrets, link);
+    const format = (path: string, allowedPaths: string) => {
+      const lines = [`broker.rack=\${d:${path}:bob}`, `config.providers.d.param.allowed.paths=${allowedPaths}`];
+      return millrace(["format", "--config", server(...providers, ...lines)]);
+    };
+    expect((await format(link, allowed)).error).toContain("outside its allowed.paths");
+    expect((await format(secrets, `/no/such/folder,${link}`)).code).toBe(0);
   });
 });
 
