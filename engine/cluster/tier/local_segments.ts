@@ -1,4 +1,6 @@
 /** A tiered log's segments on the local disk. */
+import { withLocalRetention } from "../../core/config/log_config.ts";
+import { DiskFault } from "../../core/model/errors.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import type { Log } from "../../storage/log/log.ts";
 import type { SealedSegment } from "../../storage/segment/sealed_segment.ts";
@@ -20,12 +22,43 @@ export function uncopiedOf({ logStartOffset, readableSegments, sealedSegments, t
     .filter(({ nextOffset }) => nextOffset > Math.max(tiering.copiedUpTo, logStartOffset));
 }
 
+/** The uncopied segments before the first one that remote.copy.lag.ms and .bytes still delay (KIP-1241). */
+export function dueOf(log: Log): Uncopied[] {
+  const uncopied = uncopiedOf(log);
+  const { remoteCopyLagBytes, remoteCopyLagMs, retentionBytes, retentionMs } = withLocalRetention(log.config);
+  const lagMs = remoteCopyLagMs === -1 ? retentionMs : remoteCopyLagMs;
+  const lagBytes = remoteCopyLagBytes === -1 ? retentionBytes : remoteCopyLagBytes;
+  if (lagMs === 0 || lagBytes === 0) return uncopied;
+  let newerBytes = bytesOf(uncopied) + log.activeBytes;
+  const delayed = uncopied.findIndex(({ local }) => {
+    newerBytes -= local.readableBytes;
+    if (local.readableBytes === 0 || (lagBytes > 0 && newerBytes >= lagBytes)) return false;
+    return lagMs < 0 || !hasWaited(log, local, lagMs);
+  });
+  return delayed < 0 ? uncopied : uncopied.slice(0, delayed);
+}
+
+/** A timestamp in the future must not delay the upload without bound. Nor must a disk fault: the upload reports it. */
+function hasWaited(log: Log, segment: SealedSegment, lagMs: number): boolean {
+  try {
+    const ageMs = log.expiryMs - newestMsOf(log, segment);
+    return ageMs < 0 || ageMs >= lagMs;
+  } catch (error) {
+    if (error instanceof DiskFault) return true;
+    throw error;
+  }
+}
+
+export function bytesOf(segments: readonly Uncopied[]): number {
+  return segments.reduce((sum, { local }) => sum + local.readableBytes, 0);
+}
+
 /**
  * Kafka's plugin cannot read past an empty remote segment, so the copy of the next segment with records
  * covers the offsets of empty ones too, as far as its indexes can count.
  */
 export function nextUpload(log: Log): Uncopied | null {
-  const uncopied = uncopiedOf(log);
+  const uncopied = dueOf(log);
   const filled = uncopied.find(({ local }) => local.readableBytes > 0);
   if (filled === undefined) return null;
   const { baseOffset } = uncopied[0]!;

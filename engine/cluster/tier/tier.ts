@@ -33,10 +33,16 @@ import { TopicOwner } from "./ownership/topic_owner.ts";
 import { TransferThread } from "./transfer/transfer_thread.ts";
 import { DirectTransfers } from "./transfer/transfers.ts";
 
+export interface TopicFigures {
+  readonly lagBytes: number;
+  readonly delayedBytes: number;
+  readonly remoteBytes: number;
+}
+
 export interface TierFigures extends TierCounts {
   readonly cacheBytes: number;
   /** Covers only the partitions that this node leads. */
-  readonly topics: ReadonlyMap<string, { lagBytes: number; remoteBytes: number }>;
+  readonly topics: ReadonlyMap<string, TopicFigures>;
 }
 
 export interface TierParts extends Pick<EmptyLeaderParts, "directory" | "released"> {
@@ -69,7 +75,7 @@ const READ_FAILURE_MS = 60_000;
 
 /**
  * Tier: one node's tiered storage (KIP-405). It runs each replica's jobs at intervals, and copies as soon as
- * a leader has a sealed segment.
+ * a leader has a sealed segment that is due.
  *
  * Owner: the Store, from `start` to `stop`. Errors: the constructor throws UsageError and DiskFault; later failures are
  * retried and reported in `problems`.
@@ -175,12 +181,13 @@ export class Tier {
   }
 
   figures(): TierFigures {
-    const topics = new Map<string, { lagBytes: number; remoteBytes: number }>();
+    const topics = new Map<string, TopicFigures>();
     for (const { replica } of this.#replicas()) {
       if (!replica.partition.isLed) continue;
-      const { lagBytes, remoteBytes } = topics.get(replica.id.topic) ?? { lagBytes: 0, remoteBytes: 0 };
+      const { delayedBytes = 0, lagBytes = 0, remoteBytes = 0 } = topics.get(replica.id.topic) ?? {};
       topics.set(replica.id.topic, {
         lagBytes: lagBytes + replica.lagBytes,
+        delayedBytes: delayedBytes + replica.delayedBytes,
         remoteBytes: remoteBytes + replica.remoteBytes,
       });
     }

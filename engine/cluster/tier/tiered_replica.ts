@@ -9,7 +9,7 @@ import { enforceAndTell } from "../../storage/log/logged_retention.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
 import type { Catalog } from "./catalog/catalog.ts";
 import { deleteSegments } from "./deletion/delete_segments.ts";
-import { localPartOf, nextUpload, uncopiedOf } from "./local_segments.ts";
+import { bytesOf, dueOf, localPartOf, nextUpload, uncopiedOf } from "./local_segments.ts";
 import type { Uncopied } from "./local_segments.ts";
 import { gapsIn, isPassed, obsoleteSegments, remoteBytes, startAfterRetention } from "./plans.ts";
 import type { Retention, TieredLog } from "./plans.ts";
@@ -27,7 +27,7 @@ import { onlyKafkaErrors } from "./tier_context.ts";
  * TieredReplica: keeps one replica in step with remote storage, in three independent jobs.
  *
  *   retain   the leader applies retention; every replica deletes local segments. Needs no store
- *   copy     the leader copies sealed segments, oldest first; every replica verifies the copies
+ *   copy     the leader copies the segments that are due, oldest first; every replica verifies the copies
  *   clean    the leader deletes obsolete objects
  *
  * Invariant: the leader writes and deletes only after it has read the catalog and the store in its own epoch.
@@ -68,23 +68,29 @@ export class TieredReplica {
     return this.history.view;
   }
 
-  /** The bytes of sealed segments that await upload; 0 on a follower. */
+  /** The bytes of sealed segments that are due for upload; 0 on a follower. */
   get lagBytes(): number {
     if (!this.partition.isLed || !isOffloaded(this.log.config)) return 0;
-    return uncopiedOf(this.log).reduce((sum, { local }) => sum + local.readableBytes, 0);
+    return bytesOf(dueOf(this.log));
+  }
+
+  /** The bytes of sealed segments that the topic's copy lag holds back; 0 on a follower. */
+  get delayedBytes(): number {
+    if (!this.partition.isLed || !isOffloaded(this.log.config)) return 0;
+    return bytesOf(uncopiedOf(this.log)) - this.lagBytes;
   }
 
   get hasSegmentToCopy(): boolean {
     return this.#nextToCopy() !== null;
   }
 
-  /** Why the oldest sealed segment without a copy stays on the disk; null if there is none. */
+  /** Why the oldest segment that is due for upload stays on the disk; null if there is none. */
   get obstacle(): string | null {
     const next = this.log.isOpen && isOffloaded(this.log.config) ? nextUpload(this.log) : null;
     if (next === null) return null;
     const { highWatermark, isLed, lastStableOffset } = this.partition;
     // A follower's last sealed segment may end inside the leader's active one.
-    if (!isLed) return uncopiedOf(this.log).length > 2 ? `the store has no copy of offset ${next.baseOffset}` : null;
+    if (!isLed) return dueOf(this.log).length > 2 ? `the store has no copy of offset ${next.baseOffset}` : null;
     if (next.nextOffset > highWatermark) return `offset ${highWatermark} is not committed`;
     return next.nextOffset > lastStableOffset
       ? `a transaction is open at offset ${lastStableOffset}`

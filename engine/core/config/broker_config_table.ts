@@ -88,6 +88,8 @@ const DEFINITIONS = [
   topicDefault("log.message.timestamp.before.max.ms", "long", "message.timestamp.before.max.ms"),
   topicDefault("log.message.timestamp.type", "string", "message.timestamp.type"),
   topicDefault("log.preallocate", "boolean", "preallocate"),
+  topicDefault("log.remote.copy.lag.bytes", "long", "remote.copy.lag.bytes"),
+  topicDefault("log.remote.copy.lag.ms", "long", "remote.copy.lag.ms"),
   topicDefault("log.retention.bytes", "long", "retention.bytes"),
   define("log.retention.check.interval.ms", "long", "300000", "How often retention is enforced, in milliseconds.", { check: atLeast(1) }),
   define("log.retention.hours", "int", "168", `Default of the topic config retention.ms, in hours. ${HOURS}`),
@@ -103,6 +105,7 @@ const DEFINITIONS = [
   define("max.connections", "int", "2147483647", "The maximum number of connections. Further connections wait until others close.", { check: atLeast(0), update: "cluster-wide" }),
   define("max.connections.per.ip", "int", "2147483647", "The maximum number of connections from one address. Further connections are closed.", { check: atLeast(0), update: "cluster-wide" }),
   define("max.connections.per.ip.overrides", "string", "", "Connection limits for individual addresses, as address:count pairs.", { update: "cluster-wide" }),
+  topicDefault("max.decompressed.message.bytes", "int", "max.decompressed.message.bytes"),
   define("max.incremental.fetch.session.cache.slots", "int", "1000", "The maximum number of cached fetch sessions.", { check: atLeast(0) }),
   define("max.request.partition.size.limit", "int", "2000", "The maximum number of partitions in one DescribeTopicPartitions response.", { check: atLeast(1) }),
   topicDefault("message.max.bytes", "int", "max.message.bytes"),
@@ -157,7 +160,7 @@ export const REFUSED_BROKER_CONFIGS: ReadonlyMap<string, { allowed: RegExp; reas
 
 let known: ReadonlyMap<string, BrokerConfigDefinition> | null = null;
 
-/** Every broker config that Kafka 4.3 knows, honoured here or not, by name in alphabetical order. */
+/** Every broker config that Kafka 4.4 knows, honoured here or not, by name in alphabetical order. */
 export function knownBrokerConfigs(): ReadonlyMap<string, BrokerConfigDefinition> {
   return (known ??= new Map(
     sortedByName([...DEFINITIONS, ...inertBrokerConfigs().values()])

@@ -5,6 +5,7 @@ import { isLoopback } from "./listener.ts";
 import type { ListenerSettings } from "./listener.ts";
 import type { LogConfig } from "./log_config.ts";
 import { isMember, memberProblems } from "./member_config.ts";
+import { copyLagRefusal } from "./tiering_config.ts";
 
 /** The effective config values that validation reads. */
 export interface ConfigToValidate {
@@ -27,7 +28,7 @@ export interface Contradiction {
   readonly names: readonly string[];
   /** One line that says what to set. */
   readonly text: string;
-  /** If false, Kafka would not start but this broker can: it warns at startup and rejects only a dynamic change. */
+  /** If false, this broker can start, though Kafka may not: it warns at startup and rejects only a dynamic change. */
   readonly isHarmful: boolean;
 }
 
@@ -113,6 +114,10 @@ function* timesOf(config: ConfigToValidate): Iterable<Contradiction> {
   if (least > most) {
     const advice = "lower the one or raise the other";
     yield harmful(LAGS, `${LAGS[0]}=${least} must be at most ${LAGS[1]}=${most}: ${advice}`);
+  }
+  for (const unit of ["ms", "bytes"] as const) {
+    const text = copyLagRefusal(effective, unit, "log.");
+    if (text !== null) yield outside([`log.remote.copy.lag.${unit}`, `log.local.retention.${unit}`], text);
   }
 }
 

@@ -27,6 +27,7 @@ export interface LogConfig {
   readonly localRetentionBytes: number;
   readonly localRetentionMs: number;
   readonly maxCompactionLagMs: number;
+  readonly maxDecompressedMessageBytes: number;
   readonly maxMessageBytes: number;
   readonly messageTimestampAfterMaxMs: number;
   readonly messageTimestampBeforeMaxMs: number;
@@ -35,6 +36,9 @@ export interface LogConfig {
   readonly minCompactionLagMs: number;
   readonly minInsyncReplicas: number;
   readonly preallocate: boolean;
+  /** -1: as the local retention. 0 in either: no delay. */
+  readonly remoteCopyLagBytes: number;
+  readonly remoteCopyLagMs: number;
   readonly remoteLogCopyDisable: boolean;
   readonly remoteLogDeleteOnDisable: boolean;
   readonly remoteStorageEnable: boolean;
@@ -67,6 +71,9 @@ export type BatchCheck = "records" | "head";
 
 export const BATCH_CHECK_CONFIG = "compressed.batch.check";
 
+/** The default and the maximum of max.decompressed.message.bytes: the largest array in Java. */
+export const DECOMPRESSED_BYTES_UNLIMITED = 2_147_483_639;
+
 const DAY_MS = 24 * 60 * 60 * 1000;
 
 export const LOG_CONFIG_DEFAULTS: LogConfig = {
@@ -85,6 +92,7 @@ export const LOG_CONFIG_DEFAULTS: LogConfig = {
   localRetentionBytes: -2,
   localRetentionMs: -2,
   maxCompactionLagMs: INT64_MAX,
+  maxDecompressedMessageBytes: DECOMPRESSED_BYTES_UNLIMITED,
   maxMessageBytes: 1_048_588,
   messageTimestampAfterMaxMs: 60 * 60 * 1000,
   messageTimestampBeforeMaxMs: INT64_MAX,
@@ -93,6 +101,8 @@ export const LOG_CONFIG_DEFAULTS: LogConfig = {
   minCompactionLagMs: 0,
   minInsyncReplicas: 1,
   preallocate: false,
+  remoteCopyLagBytes: -1,
+  remoteCopyLagMs: 0,
   remoteLogCopyDisable: false,
   remoteLogDeleteOnDisable: false,
   remoteStorageEnable: false,

@@ -45,8 +45,22 @@ export function tieringRefusal(before: LogConfig | null, after: LogConfig, isOn:
   const { localRetentionBytes, localRetentionMs, remoteLogCopyDisable, retentionBytes, retentionMs } = after;
   return (
     localRefusal("ms", localRetentionMs, retentionMs, remoteLogCopyDisable) ??
-    localRefusal("bytes", localRetentionBytes, retentionBytes, remoteLogCopyDisable)
+    localRefusal("bytes", localRetentionBytes, retentionBytes, remoteLogCopyDisable) ??
+    copyLagRefusal(after, "bytes") ??
+    copyLagRefusal(after, "ms")
   );
+}
+
+/** A copy lag must not exceed the local retention (KIP-1241). `prefix` turns topic config names into the broker's. */
+export function copyLagRefusal(config: LogConfig, unit: "bytes" | "ms", prefix: "" | "log." = ""): string | null {
+  const [lag, own, whole] =
+    unit === "ms"
+      ? [config.remoteCopyLagMs, config.localRetentionMs, config.retentionMs]
+      : [config.remoteCopyLagBytes, config.localRetentionBytes, config.retentionBytes];
+  const local = own === -2 ? whole : own;
+  if (local < 0 || lag <= local) return null;
+  const rule = `Value must not exceed ${prefix}local.retention.${unit} (effective value: ${local})`;
+  return `Invalid value ${lag} for configuration ${prefix}remote.copy.lag.${unit}: ${rule}`;
 }
 
 function localRefusal(unit: string, local: number, whole: number, isReadOnly: boolean): string | null {

@@ -9,7 +9,7 @@ import {
   parseConfigValue,
 } from "./config_definition.ts";
 import { DEAD_LETTER_TOPIC_CONFIG } from "./dead_letter_config.ts";
-import { BATCH_CHECK_CONFIG } from "./log_config.ts";
+import { BATCH_CHECK_CONFIG, DECOMPRESSED_BYTES_UNLIMITED } from "./log_config.ts";
 import type {
   BatchCheck,
   CleanupPolicy,
@@ -21,7 +21,7 @@ import type {
 import { REGISTRY_MANAGED_CONFIG, STRATEGY_NAMES, VALIDATION_CONFIGS, schemaValidationOf } from "./registry_configs.ts";
 
 /**
- * Every config that a topic of Kafka 4.3 can carry, and some that are ours. Each one is
+ * Every config that a topic of Kafka 4.4 can carry, and some that are ours. Each one is
  * honoured - `honoured` says by whom and how: nothing is merely reported back.
  */
 export interface TopicConfigDefinition extends ConfigDefinition {
@@ -159,6 +159,12 @@ const DEFINITIONS: readonly TopicConfigDefinition[] = [
       check: atLeast(1),
       synonyms: [broker("log.cleaner.max.compaction.lag.ms")],
     }),
+  define("max.decompressed.message.bytes", "int", String(DECOMPRESSED_BYTES_UNLIMITED), MESSAGES,
+    "The largest record that the topic accepts in a compressed batch, in bytes after decompression.",
+    {
+      check: between(1, DECOMPRESSED_BYTES_UNLIMITED),
+      synonyms: [broker("max.decompressed.message.bytes")],
+    }),
   define("max.message.bytes", "int", "1048588", MESSAGES,
     "The largest batch that the topic accepts, in bytes after compression.",
     { check: atLeast(0), synonyms: [broker("message.max.bytes")] }),
@@ -186,6 +192,14 @@ const DEFINITIONS: readonly TopicConfigDefinition[] = [
   define("preallocate", "boolean", "false", "log segment files",
     "Allocate a segment's full size when it is created.",
     { synonyms: [broker("log.preallocate")] }),
+  define("remote.copy.lag.bytes", "long", "-1", TIERING,
+    "Delays a segment's upload until this many bytes follow it or remote.copy.lag.ms has passed; " +
+      "-1 follows local.retention.bytes.",
+    { check: atLeast(-1), synonyms: [broker("log.remote.copy.lag.bytes")] }),
+  define("remote.copy.lag.ms", "long", "0", TIERING,
+    "Delays a segment's upload until its newest record is this old; 0 uploads at once, " +
+      "-1 follows local.retention.ms.",
+    { check: atLeast(-1), synonyms: [broker("log.remote.copy.lag.ms")] }),
   define("remote.log.copy.disable", "boolean", "false", TIERING,
     "Stops copying segments of a tiered topic to the remote storage."),
   define("remote.log.delete.on.disable", "boolean", "false", TIERING,
@@ -302,6 +316,7 @@ export function toLogConfig(source: TopicConfigSource): LogConfig {
     localRetentionBytes: number("local.retention.bytes"),
     localRetentionMs: number("local.retention.ms"),
     maxCompactionLagMs: number("max.compaction.lag.ms"),
+    maxDecompressedMessageBytes: number("max.decompressed.message.bytes"),
     maxMessageBytes: number("max.message.bytes"),
     messageTimestampAfterMaxMs: number("message.timestamp.after.max.ms"),
     messageTimestampBeforeMaxMs: number("message.timestamp.before.max.ms"),
@@ -310,6 +325,8 @@ export function toLogConfig(source: TopicConfigSource): LogConfig {
     minCompactionLagMs: number("min.compaction.lag.ms"),
     minInsyncReplicas: number("min.insync.replicas"),
     preallocate: value("preallocate") as boolean,
+    remoteCopyLagBytes: number("remote.copy.lag.bytes"),
+    remoteCopyLagMs: number("remote.copy.lag.ms"),
     remoteLogCopyDisable: value("remote.log.copy.disable") as boolean,
     remoteLogDeleteOnDisable: value("remote.log.delete.on.disable") as boolean,
     remoteStorageEnable: value("remote.storage.enable") as boolean,

@@ -4,12 +4,14 @@ import type { Allowance } from "./allowance.ts";
 import type { Exposition } from "./exposition.ts";
 
 export async function addTier(page: Exposition, figures: TierFigures, topics: Allowance, turn: Turn): Promise<void> {
-  const lag = page.gauge("millrace_remote_copy_lag_bytes", "Sealed segments of led partitions that are not copied");
+  const lag = page.gauge("millrace_remote_copy_lag_bytes", "Segments of led partitions that are due to be copied");
+  const delayed = page.gauge("millrace_remote_copy_delayed_bytes", "Segments of led partitions that a copy lag delays");
   const stored = page.gauge("millrace_remote_bytes", "Bytes of led partitions in remote storage");
-  for (const [topic, { lagBytes, remoteBytes }] of figures.topics) {
+  for (const [topic, { delayedBytes, lagBytes, remoteBytes }] of figures.topics) {
     if (!topics.take()) continue;
     if (turn.isOver) await turn.next();
     lag.add(lagBytes, { topic });
+    delayed.add(delayedBytes, { topic });
     stored.add(remoteBytes, { topic });
   }
   page.counter("millrace_remote_copied_bytes_total", "Bytes copied to remote storage").add(figures.copiedBytes);

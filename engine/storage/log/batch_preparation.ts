@@ -2,7 +2,7 @@ import { BatchScan, SCAN_DENSE, SCAN_OK } from "../../../native/scan.ts";
 import { INT64_MAX, writeInt16, writeInt32 } from "../../core/base/int64.ts";
 import { Codec, parseCodec } from "../../core/model/compression.ts";
 import type { Codecs } from "../../core/model/compression.ts";
-import { LOG_CONFIG_DEFAULTS, isCompacted } from "../../core/config/log_config.ts";
+import { DECOMPRESSED_BYTES_UNLIMITED, LOG_CONFIG_DEFAULTS, isCompacted } from "../../core/config/log_config.ts";
 import type { LogConfig } from "../../core/config/log_config.ts";
 import {
   ATTRIBUTES_AT,
@@ -69,6 +69,7 @@ export function preparationOf(config: LogConfig, head: Uint8Array, isOwn: boolea
 /** No head tells whether they are kept. */
 function hasRulesForRecords(config: LogConfig): boolean {
   return isCompacted(config) ||
+    config.maxDecompressedMessageBytes < DECOMPRESSED_BYTES_UNLIMITED ||
     config.messageTimestampBeforeMaxMs < INT64_MAX ||
     config.messageTimestampAfterMaxMs !== LOG_CONFIG_DEFAULTS.messageTimestampAfterMaxMs;
 }
@@ -88,7 +89,11 @@ export function prepareNow(
   if (preparation === "recompress" || totalBytes(records) > PACKED_NOW_BYTES_MAX) return null;
   const inspection = beginInspection(records, rules, native, codecs, scanned);
   if (inspection === null) return { ok: true, records, scanned };
-  const refused = inspectNow(inspection, UNPACKED_NOW_BYTES_MAX, scanned);
+  // No record exceeds the limit if the whole batch does not. The scan thread knows only the usual bound.
+  const limit = rules.config.maxDecompressedMessageBytes;
+  const refused = limit < UNPACKED_NOW_BYTES_MAX
+    ? inspectNow(inspection, limit)
+    : inspectNow(inspection, UNPACKED_NOW_BYTES_MAX, scanned);
   if (refused === "undecided" || isOfManyRecords(refused)) return null;
   return refused ?? inspected(inspection, scanned);
 }

@@ -9,6 +9,8 @@ export type OnRecord = (offsetDelta: number, timestampDelta: number) => void;
 /** Parses the header of each record in a batch that is decompressed in chunks, without retaining the chunks. */
 export class RecordHeads {
   largestRecordBytes = 0;
+  /** Without the length field, as max.decompressed.message.bytes counts. */
+  largestBodyBytes = 0;
   isDamaged = false;
   /** The bytes of the current record that are in later chunks. */
   #skipBytes = 0;
@@ -38,6 +40,7 @@ export class RecordHeads {
       this.isDamaged = cursor.bad || cursor.at > end;
       if (this.isDamaged) break;
       this.largestRecordBytes = Math.max(this.largestRecordBytes, end - at);
+      this.largestBodyBytes = Math.max(this.largestBodyBytes, length);
       onRecord?.(offsetDelta, timestampDelta);
       at = end;
     }

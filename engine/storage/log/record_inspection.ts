@@ -7,6 +7,7 @@ import { writeInt32, writeInt64 } from "../../core/base/int64.ts";
 import { blocksOf } from "../../io/codecs/packed_blocks.ts";
 import { Codec, CompressionError } from "../../core/model/compression.ts";
 import type { Codecs } from "../../core/model/compression.ts";
+import { DECOMPRESSED_BYTES_UNLIMITED } from "../../core/config/log_config.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { ATTRIBUTES_AT, BATCH_HEADER_BYTES, CRC_AT, MAX_TIMESTAMP_AT } from "../../core/model/record_batch.ts";
@@ -33,24 +34,35 @@ export interface Inspection {
 /** No block of LZ4 or snappy decompresses to more than this many times its size. */
 const BLOCK_RATIO_MAX = 255;
 
-/** Validates a batch of any size off the event loop. Each record is limited to `recordBytesMax`. */
+/**
+ * Validates a batch of any size off the event loop. Each record is limited to `recordBytesMax`, and a compressed one
+ * also to max.decompressed.message.bytes.
+ */
 export async function inspectRecords(inspection: Inspection, recordBytesMax: number): Promise<AppendRefusal | null> {
-  const { batch, codecs, native, scan } = inspection;
+  const { batch, codecs, native, rules, scan } = inspection;
+  const limit = rules.config.maxDecompressedMessageBytes;
+  const bodyBytesMax = limit < DECOMPRESSED_BYTES_UNLIMITED && scan.codec !== Codec.none ? limit : Infinity;
+  const bytesMax = Math.min(recordBytesMax, bodyBytesMax);
   let walk = startWalk(scan);
-  const headers = recordBytesMax === Infinity ? null : new RecordHeads();
+  const headers = bytesMax === Infinity ? null : new RecordHeads();
   try {
-    const surelyFits = totalBytes(batch) * BLOCK_RATIO_MAX <= recordBytesMax;
+    const surelyFits = totalBytes(batch) * BLOCK_RATIO_MAX <= bytesMax;
     const reason = surelyFits ? await decompressOnThread(inspection, walk) : UNPACKS_TO_MORE;
     if (reason === BLOCK_DAMAGED) return refuseDamage(DAMAGED_BLOCK);
     if (reason === UNPACKS_TO_MORE) {
       walk = startWalk(scan);
       await codecs.decompressInPieces(scan.codec as Codec, packedRecords(batch), (piece) => {
         headers?.take(piece);
+        if (headers !== null && headers.largestBodyBytes > bodyBytesMax) return false;
         return native.walkRecords(walk, piece, 0, piece.length) === SCAN_OK;
       });
     }
   } catch (error) {
     return refuseDamage(error);
+  }
+  if (headers !== null && headers.largestBodyBytes > bodyBytesMax) {
+    const size = `Invalid record size: ${headers.largestBodyBytes}`;
+    return refusal(ErrorCode.INVALID_RECORD, `${size} exceeds the configured maximum record size of ${limit}.`);
   }
   const isTooLarge = headers !== null && headers.largestRecordBytes > recordBytesMax;
   return validate(inspection, walk) ?? (isTooLarge ? refuseDamage(recordTooLarge(recordBytesMax)) : null);

@@ -7,7 +7,9 @@ import { addTier } from "../../../../engine/server/metrics/tier_metrics.ts";
 import { BusyClock } from "../../../support/busy_clock.ts";
 
 test("the series of tiered topics are limited, and written in turns", async () => {
-  const topics = new Map(Array.from({ length: 500 }, (_, id) => [`t${id}`, { lagBytes: 1, remoteBytes: 2 }]));
+  const topics = new Map(
+    Array.from({ length: 500 }, (_, id) => [`t${id}`, { lagBytes: 1, delayedBytes: 3, remoteBytes: 2 }]),
+  );
   const figures: TierFigures = {
     topics,
     copiedBytes: 0,
