@@ -131,7 +131,8 @@ class LogCleaning {
     this.#horizonMs = untilMs <= EXACT_TIMESTAMP_MAX ? untilMs as TimestampMs : null;
     this.#rules = {
       nowMs: environment.expiry.earliestMs(),
-      endOffset: range.endOffset,
+      // A later batch makes the last cleaned one dispensable only if it survives a crash.
+      endOffset: Math.max(range.endOffset, Math.min(range.stableOffset, log.syncedOffset)) as Offset,
       lastOfProducer: (producerId) => log.producers.lastOf(producerId),
     };
   }

@@ -23,7 +23,7 @@ export interface JudgedBatch {
 
 export interface CleaningRules {
   readonly nowMs: TimestampMs;
-  /** Where the cleanable part ends: the batch before it stays, so that no offset is forgotten. */
+  /** Where the committed records end: the batch before it stays, so that no offset is forgotten. */
   readonly endOffset: Offset;
   readonly lastOfProducer: (producerId: number) => LastOfProducer | undefined;
 }
@@ -50,7 +50,7 @@ export interface BatchFate {
  *  The header stays, without records if need be, when
  *  E  it holds the last sequence of a producer that is still known
  *  F  it is a marker of the latest epoch of a producer that has written nothing in it
- *  G  it is the last batch of the part that is cleaned
+ *  G  it is the last committed batch of the log
  */
 export function judgeBatch(batch: JudgedBatch, rules: CleaningRules): BatchFate {
   const isPast = batch.horizonMs !== null && batch.horizonMs <= rules.nowMs;

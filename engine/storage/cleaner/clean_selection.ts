@@ -31,6 +31,8 @@ export interface DirtyRange {
   readonly firstDirtyOffset: Offset;
   /** Base of the first segment that must not be touched; the range is [firstDirtyOffset, endOffset). */
   readonly endOffset: Offset;
+  /** Where the log's committed records end. */
+  readonly stableOffset: Offset;
   readonly dirtyBytes: number;
   /** Of dirty and clean bytes together; 0 for an empty log. */
   readonly dirtyRatio: number;
@@ -70,6 +72,7 @@ export function dirtyRange(log: SelectedLog, nowMs: TimestampMs): DirtyRange {
   return {
     firstDirtyOffset: firstDirty,
     endOffset,
+    stableOffset: log.stableOffset,
     dirtyBytes,
     dirtyRatio: totalBytes === 0 ? 0 : dirtyBytes / totalBytes,
     isOverdue: isOverdue(sealed.slice(dirtyFrom), config.maxCompactionLagMs, nowMs),

@@ -134,6 +134,19 @@ describe("an aborted transaction", () => {
   });
 });
 
+test("an emptied batch at the end of what is cleaned goes if a committed one follows", async () => {
+  const opened = openLog({ config: CONFIG });
+  await put(opened, [["a", "1"]]);
+  await put(opened, [["b", null]]);
+  await cleaned(opened);
+  opened.clock.advance(100);
+  await put(opened, [["c", "1"]]);
+  opened.clock.endTick();
+  await opened.log.flush();
+  await clean(opened.log, opened.environment);
+  expect(readBatches(opened.log).map(({ baseOffset }): number => baseOffset)).toEqual([0, 2]);
+});
+
 test("the last batch of what is cleaned stays, without records if need be", async () => {
   const opened = openLog({ config: CONFIG });
   await put(opened, [["a", "1"]]);

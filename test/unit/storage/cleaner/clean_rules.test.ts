@@ -80,7 +80,7 @@ describe("the dirty part of a log", () => {
   test("the dirtiest log comes first, those that are not worth it never", () => {
     const log = (dirtyRatio: number, isOverdue = false) => ({
       config: LOG_CONFIG_DEFAULTS,
-      range: { firstDirtyOffset: at(0), endOffset: at(9), dirtyBytes: 1, dirtyRatio, isOverdue, isCheckpointWrong: false },
+      range: { firstDirtyOffset: at(0), endOffset: at(9), stableOffset: at(9), dirtyBytes: 1, dirtyRatio, isOverdue, isCheckpointWrong: false },
     });
     const logs = [log(0.6), log(0.9), log(0.4), log(0.1, true)];
     expect(dirtiestFirst(logs)).toEqual([logs[1]!, logs[0]!, logs[3]!]);
