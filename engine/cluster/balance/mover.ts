@@ -2,6 +2,7 @@ import { isTransient } from "../client/described_quorum.ts";
 import { isSameData } from "../../core/base/same_data.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type { Clock } from "../../io/clock.ts";
+import { CORDONED } from "../metadata/plans/placement.ts";
 import type { BalanceAdmin, StoredReplicas } from "./balance_admin.ts";
 import { neededRate } from "./copy_pace.ts";
 import type { Copy } from "./copy_pace.ts";
@@ -107,7 +108,7 @@ export class Mover {
       try {
         if (await attempt()) break;
       } catch (error) {
-        if (!isTransient(error)) throw error;
+        if (!isTransient(error) && !isStillCordoned(error)) throw error;
         this.#obstacle = error.message;
       }
       const silentMs = clock.monotonicMs() - this.#progressMs;
@@ -275,4 +276,9 @@ export class Mover {
       await admin.electPreferred(due.slice(at, at + CHANGES_AT_ONCE));
     return due.length === 0;
   }
+}
+
+/** The controller learns only from its next heartbeat that a broker was undrained. */
+function isStillCordoned(error: unknown): error is Error {
+  return error instanceof Error && error.message.includes(CORDONED);
 }

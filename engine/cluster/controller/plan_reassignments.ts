@@ -67,7 +67,7 @@ function started(
   allowsOtherFactor: boolean,
   canLead: (brokerId: number) => boolean,
 ): PartitionEdit {
-  checkAssignment(image, wanted, null);
+  checkAssignment(image, wanted, null, partition.replicas);
   const factor = partition.replicas.length - partition.removingReplicas.length;
   if (!allowsOtherFactor && wanted.length !== factor) {
     const text = `The replication factor is changed from ${factor} to ${wanted.length}`;

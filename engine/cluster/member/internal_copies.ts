@@ -3,8 +3,8 @@ import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import { MIN_ISR_CONFIG } from "../metadata/eligible_leaders.ts";
 import { ConfigResourceType } from "../metadata/image.ts";
-import type { MetadataImage, PartitionImage, TopicImage } from "../metadata/image.ts";
-import { isActive, isReassigning } from "../metadata/plans/placement.ts";
+import type { BrokerImage, MetadataImage, PartitionImage, TopicImage } from "../metadata/image.ts";
+import { isActive, isCordoned, isReassigning } from "../metadata/plans/placement.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
 import { planFactor } from "../metadata/plans/replication_factor.ts";
 import type { PlacedPartition } from "../metadata/plans/replication_factor.ts";
@@ -61,7 +61,7 @@ export class InternalCopies {
     } = this.#options;
     const image = this.#options.image();
     if (image === this.#seen) return;
-    const [brokers, topics] = [[...image.brokers.values()].filter(isActive), internalTopics(image)];
+    const [brokers, topics] = [usableBrokers(image), internalTopics(image)];
     const state = [...brokers.map(({ epoch }) => epoch), ...topics.map(({ name }) => name)].join();
     const factor = factorOf(image);
     const records = inSyncRecords(image);
@@ -85,8 +85,19 @@ export class InternalCopies {
 }
 
 /** A copy on a further broker of the same service would fail together with the first. */
-function factorOf({ brokers }: MetadataImage): number {
-  return Math.min(REPLICAS, serviceCount(brokers, isActive));
+function factorOf(image: MetadataImage): number {
+  return Math.min(
+    REPLICAS,
+    serviceCount(image.brokers, (broker) => isUsable(image, broker)),
+  );
+}
+
+function usableBrokers(image: MetadataImage): BrokerImage[] {
+  return [...image.brokers.values()].filter((broker) => isUsable(image, broker));
+}
+
+function isUsable(image: MetadataImage, broker: BrokerImage): boolean {
+  return isActive(broker) && !isCordoned(image, broker);
 }
 
 function internalTopics(image: MetadataImage): TopicImage[] {
@@ -110,7 +121,7 @@ function inSyncRecords(image: MetadataImage): MetadataRecord[] {
 
 /** Returns the target replicas for internal partitions that could have more. */
 export function missingCopies(image: MetadataImage): ReturnType<typeof planFactor> {
-  const brokers = [...image.brokers.values()].filter(isActive);
+  const brokers = usableBrokers(image);
   const factor = factorOf(image);
   const isShort = (partition: PartitionImage): boolean =>
     partition.replicas.length < factor && !isReassigning(partition);

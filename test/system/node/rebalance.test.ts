@@ -144,6 +144,7 @@ test(
     expect(new Set((await topicOf("later")).partitions.flatMap(({ replicaNodes }) => replicaNodes))).toEqual(
       new Set([1, 2, 3]),
     );
+    expect(await refusal("topics --alter --topic later --replication-factor 4")).toContain("not drained");
     await says("rebalance --undrain 0..4 --wait-for-brokers 5");
     expect([onDisk(4).size > 0, onDisk(5).size > 0]).toEqual([true, false]);
   },

@@ -14,6 +14,9 @@ import { machineOf } from "./machines.ts";
 /** The log directory of a replica whose broker has several and has not chosen yet (KIP-858). */
 const UNASSIGNED_DIRECTORY = "AAAAAAAAAAAAAAAAAAAAAQ" as Uuid;
 
+/** Why a controller, Kafka's or ours, refuses a replica on a broker. No error code tells this reason from others. */
+export const CORDONED = "all its log directories are cordoned";
+
 /** Registered, not fenced, not going down: may lead and be in sync. */
 export function isActive(broker: BrokerImage | undefined): broker is BrokerImage {
   return broker !== undefined && !broker.fenced && !broker.inControlledShutdown;
@@ -72,11 +75,15 @@ export function hasCordonConfig(image: MetadataImage, brokerId: number): boolean
   return cordonsBroker(CORDON_CONFIG, image.configs(ConfigResourceType.BROKER, String(brokerId)).get(CORDON_CONFIG));
 }
 
-/** Throws Refusal INVALID_REPLICA_ASSIGNMENT unless these replicas can be a partition's. */
+/**
+ * Throws Refusal INVALID_REPLICA_ASSIGNMENT unless these replicas can be a partition's. A cordoned broker may keep one
+ * of the `current` replicas, or the partition's other replicas could not be moved.
+ */
 export function checkAssignment(
   image: MetadataImage,
   replicas: readonly number[],
   replicationFactor: number | null,
+  current: readonly number[] = [],
 ): void {
   const refuse = (what: string): never => {
     const text = `The manual partition assignment includes ${what}`;
@@ -86,6 +93,7 @@ export function checkAssignment(
   const sorted = [...replicas].sort((one, other) => one - other);
   for (const [index, id] of sorted.entries()) {
     if (!image.brokers.has(id)) refuse(`broker ${id}, but no such broker is registered.`);
+    if (!current.includes(id) && isCordoned(image, image.brokers.get(id)!)) refuse(`broker ${id}, but ${CORDONED}.`);
     if (index > 0 && sorted[index - 1] === id) refuse(`the broker ${id} more than once.`);
   }
   if (replicationFactor !== null && replicas.length !== replicationFactor) {

@@ -3,6 +3,7 @@ import { planFactor } from "../../../cluster/metadata/plans/replication_factor.t
 import type { PlacedPartition } from "../../../cluster/metadata/plans/replication_factor.ts";
 import { UsageError } from "../../../core/model/errors.ts";
 import { allBrokers } from "../cluster/brokers.ts";
+import { storedOrNothing } from "../cluster/stored_replicas.ts";
 import { reassign } from "./reassignments.ts";
 
 /** `topics --alter --replication-factor`. Returns the number of reassignments started. */
@@ -12,10 +13,13 @@ export async function changeFactor(
   topics: readonly string[],
   factor: number,
 ): Promise<number> {
-  const brokers = (await allBrokers(cluster)).filter(({ isFenced }) => !isFenced);
+  const inService = (await allBrokers(cluster)).filter(({ isFenced }) => !isFenced);
+  const stored = await Promise.all(inService.map(({ id }) => storedOrNothing(cluster, id, [])));
+  const brokers = inService.filter((_, at) => !stored[at]!.isCordoned);
   if (factor > brokers.length) {
     const count = brokers.length === 1 ? "1 broker is" : `${brokers.length} brokers are`;
-    throw new UsageError(`--replication-factor ${factor}: only ${count} in service`);
+    const state = brokers.length < inService.length ? "in service and not drained" : "in service";
+    throw new UsageError(`--replication-factor ${factor}: only ${count} ${state}`);
   }
   const chosen = new Set(topics);
   const moved = planFactor(partitions, ({ topic }) => chosen.has(topic), brokers, factor);

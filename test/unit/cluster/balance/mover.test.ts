@@ -1,6 +1,8 @@
 import { expect, test } from "bun:test";
 import type { BalanceAdmin } from "../../../../engine/cluster/balance/balance_admin.ts";
 import { Mover } from "../../../../engine/cluster/balance/mover.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
+import { KafkaError } from "../../../../engine/core/model/errors.ts";
 import { ManualClock } from "../../../support/manual_clock.ts";
 
 const MOVE = { topic: "t", partition: 0, from: [1], to: [2], bytes: 0 };
@@ -31,4 +33,34 @@ test("a throttle that the operator gave is never raised", async () => {
   const { error, rates, warnings } = await follow(true);
   expect([error, rates]).toEqual([undefined, ["100"]]);
   expect(warnings[0]).toEndWith("with a higher --throttle");
+});
+
+test("a move waits until the controller has heard that its target is no longer cordoned", async () => {
+  const clock = new ManualClock(0);
+  let replicas = MOVE.from;
+  const refusal = "The manual partition assignment includes broker 2, but all its log directories are cordoned.";
+  const admin = {
+    brokers: () => Promise.resolve([1, 2].map((id) => ({ id, isFenced: false }))),
+    reassignments: () => Promise.resolve([]),
+    partitions: () => Promise.resolve([{ ...MOVE, replicas }]),
+    stored: () => Promise.resolve({ sizes: new Map() }),
+    reassign() {
+      if (clock.wallMs() < 2_000) return Promise.reject(new KafkaError(ErrorCode.INVALID_REPLICA_ASSIGNMENT, refusal));
+      replicas = MOVE.to;
+      return Promise.resolve();
+    },
+  } as unknown as BalanceAdmin;
+  const sleep = (ms: number) => Promise.resolve(clock.advance(ms));
+  const options = {
+    rate: Infinity,
+    movesAtOnce: 1,
+    silenceMsMax: 20_000,
+    admin,
+    clock,
+    sleep,
+    warn() {},
+    progress() {},
+  };
+  await new Mover({ ...options, rebalancer: "command" }, [MOVE], []).moveReplicas();
+  expect(replicas).toEqual(MOVE.to);
 });

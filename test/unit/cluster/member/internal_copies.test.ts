@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { missingCopies } from "../../../../engine/cluster/member/internal_copies.ts";
 import { partitionRecord } from "../../../../engine/cluster/metadata/image_records.ts";
-import { broker, clusterImage, partition } from "../../../support/clusters.ts";
+import { broker, clusterImage, directoryOf, partition } from "../../../support/clusters.ts";
 import { numberedId, replayed } from "../../../support/images.ts";
 
 function image(brokers: ReturnType<typeof broker>[], replicas: readonly number[][], more = {}) {
@@ -32,6 +32,7 @@ test.each<[string, Parameters<typeof image>, number[][]]>([
     ],
   ],
   ["none on a broker that is out of service", [[broker(1), broker(2, { fenced: true })], [[1]]], []],
+  ["none on a cordoned broker", [[broker(1), broker(2, { cordonedLogDirs: [directoryOf(2)] })], [[1]]], []],
   ["none while they move", [[broker(1), broker(2)], [[1]], { addingReplicas: [2] }], []],
 ])("%s", (_, parts, expected) => {
   expect(missingCopies(image(...parts)).map(({ replicas }) => [...replicas])).toEqual(expected);
