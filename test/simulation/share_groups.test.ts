@@ -1,41 +1,17 @@
 /** Share groups whose partition leader, group coordinator and share coordinator are different brokers. */
 import { expect, test } from "bun:test";
-import { findCoordinatorRequest, findCoordinatorResponse } from "../../engine/core/wire/api/10_find_coordinator.ts";
+import { planCreatePartitions } from "../../engine/cluster/metadata/plans/plan_partitions.ts";
 import { ErrorCode } from "../../engine/core/model/error_code.ts";
 import { LAST_OFFSET_DELTA_AT } from "../../engine/core/model/record_batch.ts";
 import { ShareMemberClient } from "../support/share/wire_shares.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
-
-const FIND = { request: findCoordinatorRequest, response: findCoordinatorResponse } as const;
-const PROPERTIES = {
-  "offsets.topic.num.partitions": "3",
-  "share.coordinator.state.topic.num.partitions": "3",
-  "group.share.heartbeat.interval.ms": "5000",
-};
-
-/** Joins the group and sends heartbeats until the member has an assignment. */
-function join(harness: ClusterHarness, groupId: string): void {
-  let host = "";
-  harness.until(() => {
-    const [found] = harness.call(1, FIND, { keyType: 0, coordinatorKeys: [groupId] }).coordinators;
-    host = found!.host;
-    return found!.errorCode === ErrorCode.NONE;
-  });
-  const member = new ShareMemberClient(harness.world.connect(host), groupId, "m");
-  let isReady = false;
-  for (let beats = 0; !isReady; beats++) {
-    if (beats === 50) throw new Error(`group ${groupId} has nothing to read`);
-    const response = harness.world.wait(beats === 0 ? member.heartbeat(["t"], 0) : member.heartbeat());
-    isReady = (response.assignment?.topicPartitions ?? []).length > 0;
-    harness.world.time.advance(500);
-  }
-}
+import { SHARE_PROPERTIES, joinShareGroup, shareOffsetsOf } from "./share_harness.ts";
 
 test("what one leader was told is done is not delivered by the next", () => {
-  const harness = new ClusterHarness(61, 3, PROPERTIES);
+  const harness = new ClusterHarness(61, 3, SHARE_PROPERTIES);
   harness.createTopic("t", [[1, 2, 3]], { "min.insync.replicas": "2" });
   const groups = ["a", "b", "c", "d", "e"]; // some of them coordinated elsewhere than the partition is led
-  for (const groupId of groups) join(harness, groupId);
+  for (const groupId of groups) joinShareGroup(harness, groupId);
   const topicId = harness.cluster.image.topic("t")!.id;
   const fetchAll = (at: number, groupId: string) => {
     const member = new ShareMemberClient(harness.world.connect(`n${at}`), groupId, "m");
@@ -59,9 +35,9 @@ test("what one leader was told is done is not delivered by the next", () => {
 });
 
 test("members wait while what is stored of their group moves to another broker", () => {
-  const harness = new ClusterHarness(62, 4, { ...PROPERTIES, "share.coordinator.state.topic.num.partitions": "1" });
+  const harness = new ClusterHarness(62, 4, { ...SHARE_PROPERTIES, "share.coordinator.state.topic.num.partitions": "1" });
   harness.createTopic("t", [[1]]);
-  join(harness, "g");
+  joinShareGroup(harness, "g");
   const { id: topicId } = harness.cluster.image.topic("t")!;
   const member = new ShareMemberClient(harness.world.connect("n1"), "g", "m");
   const got = () =>
@@ -79,9 +55,9 @@ test("members wait while what is stored of their group moves to another broker",
 });
 
 test.each([0x01, 0x80])("a batch whose last offset has rotted by mask %d ends what a member acquires", (mask) => {
-  const harness = new ClusterHarness(63, 3, PROPERTIES);
+  const harness = new ClusterHarness(63, 3, SHARE_PROPERTIES);
   harness.createTopic("t", [[1]]);
-  join(harness, "g");
+  joinShareGroup(harness, "g");
   const { id: topicId } = harness.cluster.image.topic("t")!;
   const member = new ShareMemberClient(harness.world.connect("n1"), "g", "m");
   const fetch = () =>
@@ -104,9 +80,9 @@ test.each([0x01, 0x80])("a batch whose last offset has rotted by mask %d ends wh
 });
 
 test("a new group does not start at the stale high watermark of a new leader", () => {
-  const harness = new ClusterHarness(64, 3, PROPERTIES);
+  const harness = new ClusterHarness(64, 3, SHARE_PROPERTIES);
   harness.createTopic("t", [[1, 2]], { "min.insync.replicas": "2" });
-  join(harness, "g");
+  joinShareGroup(harness, "g");
   expect(harness.produce("t", "before").errorCode).toBe(0);
   harness.node(1).kill();
   harness.until(() => harness.partition("t").leader === 2 && harness.isLed("t"));
@@ -115,4 +91,45 @@ test("a new group does not start at the stale high watermark of a new leader", (
     member.fetch(harness.cluster.image.topic("t")!.id, { 0: [] }, { maxWaitMs: 500 }),
   );
   expect(fetched!.errorCode).toBe(ErrorCode.OFFSET_NOT_AVAILABLE);
+});
+
+test("a group keeps the start of its first fetch, although it has acknowledged nothing", () => {
+  const harness = new ClusterHarness(65, 3, SHARE_PROPERTIES);
+  harness.createTopic("t", [[1, 2]]);
+  joinShareGroup(harness, "g");
+  const fetchAt = (id: number) => {
+    const member = new ShareMemberClient(harness.world.connect(`n${id}`), "g", "m");
+    return harness.world.wait(member.fetch(harness.cluster.image.topic("t")!.id, { 0: [] }, { maxWaitMs: 500 }))[0]!;
+  };
+  harness.produce("t", "before");
+  expect(fetchAt(1).values).toEqual([]);
+  harness.produce("t", "after");
+  harness.elect("t", 2);
+  expect(fetchAt(2).values).toEqual(["after"]);
+});
+
+test("a partition that is added to a group's topic starts at offset 0", () => {
+  const harness = new ClusterHarness(66, 3, SHARE_PROPERTIES);
+  harness.createTopic("t", [[1]]);
+  const member = joinShareGroup(harness, "g");
+  const growth = [{ name: "t", count: 2, assignments: [{ brokerIds: [2] }] }];
+  harness.world.wait(harness.cluster.controller.change((context) => planCreatePartitions(context, growth)));
+  harness.produce("t", ["one", "two"], 1);
+  for (let beats = 0; beats < 4; beats++) {
+    harness.world.wait(member.heartbeat());
+    harness.world.time.advance(1_000);
+  }
+  expect(shareOffsetsOf(harness, "g")).toMatchObject([{ startOffset: -1 }, { startOffset: 0, lag: 2 }]);
+});
+
+test("the lag is known for partitions of which the coordinator has no replica", () => {
+  const harness = new ClusterHarness(67, 3, SHARE_PROPERTIES);
+  harness.createTopic("t", [[1], [2], [3]]);
+  joinShareGroup(harness, "g");
+  for (const index of [0, 1, 2]) {
+    const member = new ShareMemberClient(harness.world.connect(`n${index + 1}`), "g", "m");
+    harness.world.wait(member.fetch(harness.cluster.image.topic("t")!.id, { [index]: [] }, { maxWaitMs: 500 }));
+    harness.produce("t", ["a", "b", "c"].slice(index), index);
+  }
+  expect(shareOffsetsOf(harness, "g").map(({ lag }) => lag)).toEqual([3, 2, 1]);
 });

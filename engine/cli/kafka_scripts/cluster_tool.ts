@@ -3,7 +3,9 @@ import type { Cluster } from "../../cluster/client/cluster.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { describeCluster } from "../../cluster/client/described_quorum.ts";
 import { unregisterBrokerRequest, unregisterBrokerResponse } from "../../core/wire/api/64_unregister_broker.ts";
+import { printApiVersions } from "../../tools/admin/cluster/broker_api_versions.ts";
 import { allBrokers } from "../../tools/admin/cluster/brokers.ts";
+import { unregisterController } from "../../tools/admin/cluster/unregister_controller.ts";
 import type { Command, Flags } from "../../tools/shell/command.ts";
 import { CONNECTION_FLAGS, withCluster } from "../../tools/shell/connection_flags.ts";
 import { paddedTable } from "../../tools/shell/kafka_style.ts";
@@ -13,20 +15,25 @@ const ACTIONS: ReadonlyMap<string, (cluster: Cluster, flags: Flags) => Promise<s
   ["cluster-id", clusterId],
   ["list-endpoints", listEndpoints],
   ["unregister", unregister],
+  ["unregister-controller", forgetController],
 ]);
 
 export const clusterTool: Command = {
   name: "cluster",
-  summary: "Print the cluster's ID or its brokers; unregister a broker.",
-  positionals: [...ACTIONS.keys()].join(" | "),
+  summary: "Print the cluster's ID, brokers or API versions; unregister a broker or controller.",
+  positionals: ["api-versions", ...ACTIONS.keys()].join(" | "),
   flags: {
     ...CONNECTION_FLAGS,
-    id: { kind: "number", short: "i", value: "ID", help: "unregister: the broker" },
+    id: { kind: "number", short: "i", value: "ID", help: "the broker or controller to unregister" },
     "include-fenced-brokers": { kind: "switch", help: "list-endpoints: also brokers that are down" },
   },
   async run(flags, words, terminal) {
+    if (words.join(" ") === "api-versions") {
+      if (flags.has("bootstrap-controller")) throw new UsageError("api-versions asks brokers: give --bootstrap-server");
+      return withCluster(flags, (cluster) => printApiVersions(cluster, flags, terminal));
+    }
     const action = ACTIONS.get(words.join(" "));
-    if (action === undefined) throw new UsageError(`give one of ${[...ACTIONS.keys()].join(", ")}`);
+    if (action === undefined) throw new UsageError(`give one of api-versions, ${[...ACTIONS.keys()].join(", ")}`);
     terminal.out(await withCluster(flags, (cluster) => action(cluster, flags)));
     return 0;
   },
@@ -65,4 +72,11 @@ async function unregister(cluster: Cluster, flags: Flags): Promise<string> {
   const { errorCode, errorMessage } = await cluster.any(call, { brokerId });
   refuseError(errorCode, `broker ${brokerId}`, errorMessage);
   return `Broker ${brokerId} is no longer registered.\n`;
+}
+
+async function forgetController(cluster: Cluster, flags: Flags): Promise<string> {
+  const id = flags.number("id");
+  if (id === undefined) throw new UsageError("--id is missing: name the controller to unregister");
+  await unregisterController(cluster, id);
+  return `Controller ${id} is no longer registered.\n`;
 }

@@ -35,6 +35,7 @@ export const SHARED_APIS: readonly ServedApi<NodeServices>[] = [
   forwarded(shared("AlterUserScramCredentials", () => require("./handlers/scram_credentials.ts"))),
   forwarded(shared("UpdateFeatures", () => require("./handlers/update_features.ts"))),
   forwarded(shared("UnregisterBroker", () => require("./handlers/unregister_broker.ts"))),
+  forwarded(shared("UnregisterController", () => require("./handlers/unregister_controller.ts"))),
 ];
 
 /**

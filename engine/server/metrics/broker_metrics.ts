@@ -1,4 +1,4 @@
-import { OFFSETS_TOPIC } from "../coordinators/runtime/internal_topic.ts";
+import { OFFSETS_TOPIC, SHARE_STATE_TOPIC } from "../coordinators/runtime/internal_topic.ts";
 import type { Turn } from "../../io/async/turn.ts";
 import { changedPartitions, missingIn } from "../../cluster/metadata/changed_partitions.ts";
 import { unfencedBrokers } from "../../cluster/metadata/image.ts";
@@ -7,7 +7,7 @@ import { PROBLEM_LEVELS } from "../../core/model/problem.ts";
 import type { Broker } from "../kafka/broker.ts";
 import { Allowance } from "./allowance.ts";
 import type { Exposition } from "./exposition.ts";
-import { GroupMetrics } from "./group_metrics.ts";
+import { GroupMetrics, addDeadLetters } from "./group_metrics.ts";
 import { PartitionEnds } from "../../cluster/store/partition_ends.ts";
 import { addQueues } from "./request_metrics.ts";
 import { addUpkeep } from "./storage_metrics.ts";
@@ -53,6 +53,9 @@ export class BrokerMetrics {
     // The coordinator takes memory, so a scrape must not create it before groups are in use.
     if (store.image.topic(OFFSETS_TOPIC.name) !== undefined) {
       await new GroupMetrics(page, allowed, ends).addAll(broker.groups, turn);
+    }
+    if (store.image.topic(SHARE_STATE_TOPIC.name) !== undefined) {
+      addDeadLetters(page, broker.shares.partitions.deadLetterCounts);
     }
     const left = page.gauge("millrace_metrics_left_out", "Metrics omitted because there are too many");
     for (const [kind, { leftOut }] of Object.entries(allowed)) left.add(leftOut, { kind });

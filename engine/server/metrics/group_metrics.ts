@@ -2,6 +2,7 @@ import type { CommittedOffset } from "../coordinators/group/committed_offset.ts"
 import type { Group } from "../coordinators/group/group.ts";
 import type { GroupCoordinator } from "../coordinators/group/group_coordinator.ts";
 import type { OffsetStore } from "../coordinators/group/offset_store.ts";
+import type { DeadLetterCounts } from "../coordinators/share/dead_letter_writer.ts";
 import type { Turn } from "../../io/async/turn.ts";
 import type { Allowance } from "./allowance.ts";
 import { encodeLabels } from "./exposition.ts";
@@ -103,4 +104,11 @@ export class GroupMetrics {
     }
     return true;
   }
+}
+
+export function addDeadLetters(page: Exposition, { dropped, retries, written }: DeadLetterCounts): void {
+  const counter = (name: string, help: string) => page.counter(`millrace_dead_letter_${name}_total`, help);
+  counter("records", "Records that share groups have written to dead-letter queues").add(written);
+  counter("drops", "Records that were archived although their dead letter could not be written").add(dropped);
+  counter("retries", "Failed writes to dead-letter queues that are repeated").add(retries);
 }

@@ -1,3 +1,5 @@
+import { ConfigResourceType } from "../../cluster/metadata/image.ts";
+import { describeConfigsRequest, describeConfigsResponse } from "../../core/wire/api/32_describe_configs.ts";
 import type { Clock } from "../../io/clock.ts";
 import {
   shareGroupDescribeRequest,
@@ -65,4 +67,15 @@ export async function shareOffsets(
         lag: lag < 0 ? null : lag,
       })),
   );
+}
+
+/** Null: the group has none, or the caller may not read its configs. */
+export async function deadLetterTopic(client: Client, groupId: string): Promise<string | null> {
+  const configurationKeys = ["errors.deadletterqueue.topic.name"];
+  const resources = [{ resourceType: ConfigResourceType.GROUP, resourceName: groupId, configurationKeys }];
+  const { results } = await client.call(
+    { request: describeConfigsRequest, response: describeConfigsResponse },
+    { resources },
+  );
+  return results[0]?.configs[0]?.value || null;
 }

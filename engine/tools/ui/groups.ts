@@ -1,10 +1,17 @@
-import { DESCRIBE_GROUP, DESCRIBE_TOPIC, READ_GROUP, READ_TOPIC } from "../../server/security/needs.ts";
+import {
+  DESCRIBE_GROUP,
+  DESCRIBE_GROUP_CONFIGS,
+  DESCRIBE_TOPIC,
+  READ_GROUP,
+  READ_TOPIC,
+} from "../../server/security/needs.ts";
 import { GROUP_KEY, coordinatorOf } from "../../cluster/client/coordinators.ts";
 import { commit } from "../client/group_commit.ts";
 import { lagOf } from "../client/group_lag.ts";
 import { byTopicPartition, committedOffsets, describeGroup, listGroups } from "../client/groups.ts";
 import type { DescribedGroup, ListedGroup, TopicPartition } from "../client/groups.ts";
 import { EARLIEST, LATEST } from "../client/offsets.ts";
+import { deadLetterTopicOf } from "../../server/coordinators/share/dead_letter.ts";
 import { shareOffsets } from "../client/share_groups.ts";
 import type { ApiResponse, ApiRequest, GroupFigures, GroupOffset, GroupView, Move } from "./browser/api.ts";
 import { keyOf, offsetsOf } from "./leaders.ts";
@@ -123,8 +130,11 @@ async function viewOf(context: RequestContext, group: DescribedGroup): Promise<G
     host,
     partitions: assignment.length,
   }));
-  const { coordinator, state, type } = group;
-  return { type, state, coordinator, members, offsets, lag: lags.length === 0 ? null : sumOf(lags) };
+  const { coordinator, groupId, state, type } = group;
+  const showsConfigs = type === "share" && may(context, DESCRIBE_GROUP_CONFIGS, groupId);
+  const deadLetters = showsConfigs ? deadLetterTopicOf(context.image, context.broker.store.config, groupId) : null;
+  const lag = lags.length === 0 ? null : sumOf(lags);
+  return { type, state, coordinator, members, offsets, lag, ...(deadLetters !== null && { deadLetters }) };
 }
 
 /** Computes a reset without applying it. Every target offset is clamped to its log's range. */

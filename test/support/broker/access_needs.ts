@@ -101,6 +101,7 @@ export const NEEDS: Readonly<Record<string, readonly Need[] | ((version: number)
   DescribeCluster: [],
   DescribeProducers: [topic("READ")],
   UnregisterBroker: [cluster("ALTER")],
+  UnregisterController: [cluster("ALTER")],
   DescribeTransactions: [id("DESCRIBE")],
   ListTransactions: [],
   ConsumerGroupHeartbeat: [group("READ"), topic("DESCRIBE")],

@@ -176,6 +176,10 @@ export function adminCases(world: AdminWorld): Record<string, AdminCase> {
       request: () => ({ brokerId: 7 }),
       check: (answer) => expect(answer["errorCode"]).toBe(ErrorCode.BROKER_ID_NOT_REGISTERED),
     },
+    UnregisterController: {
+      request: () => ({ controllerId: 7 }),
+      check: (answer) => expect(answer["errorCode"]).toBe(ErrorCode.UNSUPPORTED_VERSION),
+    },
     ListConfigResources: {
       request: (version) => since(version, 1, { resourceTypes: [2, 4] }),
       check(answer, version) {

@@ -272,7 +272,7 @@ export async function startKafkaTool(
 
 export const TOOLS = {
   topics: "org.apache.kafka.tools.TopicCommand",
-  configs: "kafka.admin.ConfigCommand",
+  configs: "org.apache.kafka.tools.ConfigCommand",
   dumpLog: "org.apache.kafka.tools.DumpLogSegments",
   getOffsets: "org.apache.kafka.tools.GetOffsetShell",
   consoleProducer: "org.apache.kafka.tools.ConsoleProducer",

@@ -46,6 +46,10 @@ import type { updateFeaturesRequest, updateFeaturesResponse } from "../../../cor
 import type { describeClusterRequest, describeClusterResponse } from "../../../core/wire/api/60_describe_cluster.ts";
 import type { unregisterBrokerRequest, unregisterBrokerResponse } from "../../../core/wire/api/64_unregister_broker.ts";
 import type {
+  unregisterControllerRequest,
+  unregisterControllerResponse,
+} from "../../../core/wire/api/94_unregister_controller.ts";
+import type {
   listConfigResourcesRequest,
   listConfigResourcesResponse,
 } from "../../../core/wire/api/74_list_config_resources.ts";
@@ -228,6 +232,11 @@ const unregisterBroker = onCluster<typeof unregisterBrokerRequest, typeof unregi
   () => CLUSTER_DENIED,
 );
 
+const unregisterController = onCluster<typeof unregisterControllerRequest, typeof unregisterControllerResponse>(
+  ALTER_CLUSTER,
+  () => CLUSTER_DENIED,
+);
+
 const listConfigResources = onCluster<typeof listConfigResourcesRequest, typeof listConfigResourcesResponse>(
   DESCRIBE_CLUSTER_CONFIGS,
   () => ({ errorCode: DENIED, configResources: [] }),
@@ -263,6 +272,7 @@ export const CLUSTER_ACCESS = {
   UpdateFeatures: updateFeatures,
   DescribeCluster: describeCluster,
   UnregisterBroker: unregisterBroker,
+  UnregisterController: unregisterController,
   ListConfigResources: listConfigResources,
   AddRaftVoter: addRaftVoter,
   RemoveRaftVoter: removeRaftVoter,

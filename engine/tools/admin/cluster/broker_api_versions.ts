@@ -20,7 +20,7 @@ export const brokerApiVersionsCommand: Command = {
   notes: `
 "usable" is the highest version that this tool and the broker both support.`,
   run: (flags, _positionals, terminal) =>
-    withCluster(flags, (cluster) => print(cluster, flags, terminal)),
+    withCluster(flags, (cluster) => printApiVersions(cluster, flags, terminal)),
 };
 
 interface ServedVersions {
@@ -32,7 +32,7 @@ interface ServedVersions {
   readonly usable: number | null;
 }
 
-async function print(cluster: Cluster, flags: Flags, terminal: Terminal): Promise<number> {
+export async function printApiVersions(cluster: Cluster, flags: Flags, terminal: Terminal): Promise<number> {
   const all = [];
   for (const broker of await allBrokers(cluster)) {
     const apis = await servedVersions(await cluster.broker(broker.id));

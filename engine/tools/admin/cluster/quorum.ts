@@ -29,6 +29,7 @@ export const quorumCommand: Command = {
     force: { kind: "switch", help: "rescue: apply the change" },
     znodes: { kind: "switch", help: "rescue: the quorum of the znodes, not that of the metadata" },
     "controller-id": { kind: "number", short: "i", value: "ID", help: "remove-controller: node ID" },
+    unregister: { kind: "switch", help: "remove-controller: also remove its registration; needs Kafka 4.4's features" },
     "controller-directory-id": {
       kind: "text",
       short: "d",

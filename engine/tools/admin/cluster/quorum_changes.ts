@@ -13,6 +13,7 @@ import { updateFeatures } from "./features.ts";
 import { directoriesOf, metaOf } from "../../shell/node_directory.ts";
 import { readServerConfig } from "../../shell/server_properties.ts";
 import { znodeRisk } from "./removal_plan.ts";
+import { unregisterController } from "./unregister_controller.ts";
 
 const WAIT_MS = 30_000;
 /** The quorum takes one change at a time, and other nodes may be adding themselves. */
@@ -74,4 +75,7 @@ export async function removeController(cluster: Cluster, flags: Flags, terminal:
   terminal.out(`controller ${id} is no longer a voter\n`);
   const risk = znodeRisk(quorum, [id]);
   if (risk !== null) terminal.error(`keep its disk: ${risk}\n`);
+  if (!flags.switch("unregister")) return;
+  await unregisterController(cluster, id);
+  terminal.out(`controller ${id} is no longer registered\n`);
 }

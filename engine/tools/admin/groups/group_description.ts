@@ -8,7 +8,7 @@ import type {
 import { GROUP_KEY, coordinatorOf } from "../../../cluster/client/coordinators.ts";
 import { lagOf } from "../../client/group_lag.ts";
 import { EARLIEST, LATEST, listOffset } from "../../client/offsets.ts";
-import { shareOffsets } from "../../client/share_groups.ts";
+import { deadLetterTopic, shareOffsets } from "../../client/share_groups.ts";
 import { oncePerTopic } from "../topics/topic_requests.ts";
 import type { TopicLookup } from "../topics/topic_requests.ts";
 import type { GroupWork } from "./group_work.ts";
@@ -105,7 +105,9 @@ async function shareView(
     String(startOffset),
     cellText(lag),
   ]);
-  return { text: tableText(["GROUP", "TOPIC", "PARTITION", "START-OFFSET", "LAG"], cells), rows };
+  const table = tableText(["GROUP", "TOPIC", "PARTITION", "START-OFFSET", "LAG"], cells);
+  const deadLetters = await deadLetterTopic(client, groupId);
+  return { text: deadLetters === null ? table : `${table}Dead letters go to ${printable(deadLetters)}.\n`, rows };
 }
 
 async function offsetRows({ clock, cluster, flags }: GroupWork, group: DescribedGroup): Promise<OffsetRow[]> {

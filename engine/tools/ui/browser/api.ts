@@ -365,6 +365,8 @@ export interface GroupView {
   readonly type: string;
   readonly state: string;
   readonly coordinator: string;
+  /** The dead-letter topic of a share group. */
+  readonly deadLetters?: string;
   readonly lag: number | null;
   readonly members: readonly {
     readonly id: string;

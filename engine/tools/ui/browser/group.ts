@@ -17,13 +17,14 @@ export function groupView(view: View, group: string): Child {
   const reset = h("button.primary", { disabled: true }, "Reset offsets");
   const top = live(view, async (refresh) => {
     const found = await call("group", { group }, view.signal);
-    const { coordinator, lag, members, offsets, state, type } = found;
+    const { coordinator, deadLetters, lag, members, offsets, state, type } = found;
     reset.disabled = type === "share" || offsets.every(({ committed }) => committed === null);
     reset.onclick = () => resetDialog(group, found, refresh);
     chart.addNow(lag);
     show(lists, listsOf(found, refresh));
     const place = h("small", {}, coordinator);
-    return figures({ State: groupState(state), Type: type, Members: members.length, Coordinator: place });
+    const queue = deadLetters === undefined ? {} : { "Dead letters": h("small", {}, nameLink("topics", deadLetters)) };
+    return figures({ State: groupState(state), Type: type, Members: members.length, Coordinator: place, ...queue });
   });
   const remove = () =>
     deleteDialog(group, "This deletes the group's offsets. Messages are not affected.", async () => {

@@ -346,7 +346,7 @@ export interface AdminTool {
   readonly select?: (stdout: string) => string;
 }
 
-const CONFIGS_TOOL = "kafka.admin.ConfigCommand";
+const CONFIGS_TOOL = "org.apache.kafka.tools.ConfigCommand";
 const configTool = (what: string, ...args: string[]): AdminTool =>
   ({ what, className: CONFIGS_TOOL, args: (address) => ["--bootstrap-server", address, ...args] });
 const toolOf = (name: string, what: string, args: AdminTool["args"], select?: AdminTool["select"]): AdminTool =>

@@ -369,6 +369,7 @@ export const EXPECTED: Record<string, readonly CodeName[]> = {
   DescribeCluster: ["MISMATCHED_ENDPOINT_TYPE", "UNSUPPORTED_ENDPOINT_TYPE"],
   DescribeProducers: ["UNKNOWN_TOPIC_OR_PARTITION", "NOT_LEADER_OR_FOLLOWER"],
   UnregisterBroker: ["BROKER_ID_NOT_REGISTERED", "NOT_CONTROLLER"],
+  UnregisterController: ["INVALID_REQUEST", "UNSUPPORTED_VERSION", "NOT_CONTROLLER"],
   DescribeTransactions: [
     "TRANSACTIONAL_ID_NOT_FOUND",
     "INVALID_REQUEST",

@@ -69,7 +69,7 @@ final class ToolCases {
   }
 
   private static Tool.Result configsTool(Context context, String... args) throws Exception {
-    return Tool.run("kafka.admin.ConfigCommand", Tool.with(context, args)).succeeds();
+    return Tool.run("org.apache.kafka.tools.ConfigCommand", Tool.with(context, args)).succeeds();
   }
 
   private static void configs(Context context) throws Exception {

@@ -214,6 +214,8 @@ export const ADMIN_CASES: readonly ErrorCase[] = [
     code: "BROKER_ID_NOT_REGISTERED",
     answer: ask("UnregisterBroker", { brokerId: 77 }),
   },
+  { api: "UnregisterController", code: "INVALID_REQUEST", answer: ask("UnregisterController", { controllerId: 1 }) },
+  { api: "UnregisterController", code: "UNSUPPORTED_VERSION", answer: ask("UnregisterController", { controllerId: 7 }) },
   {
     api: "ListConfigResources",
     code: "UNSUPPORTED_VERSION",
