@@ -1,11 +1,11 @@
 const TOOLS = "org.apache.kafka.tools";
 
-/** The Java class that each of Kafka 4.3's scripts runs. */
+/** The Java class that each of Kafka 4.4's scripts runs. */
 export const SCRIPT_CLASSES: ReadonlyMap<string, string> = new Map([
   ["kafka-acls", `${TOOLS}.AclCommand`],
   ["kafka-broker-api-versions", `${TOOLS}.BrokerApiVersionsCommand`],
   ["kafka-cluster", `${TOOLS}.ClusterTool`],
-  ["kafka-configs", "kafka.admin.ConfigCommand"],
+  ["kafka-configs", `${TOOLS}.ConfigCommand`],
   ["kafka-console-consumer", `${TOOLS}.consumer.ConsoleConsumer`],
   ["kafka-console-producer", `${TOOLS}.ConsoleProducer`],
   ["kafka-consumer-groups", `${TOOLS}.consumer.group.ConsumerGroupCommand`],

@@ -21,7 +21,7 @@ const STOP_TIMEOUT_MS = 180_000;
 
 const TOOL_JAVA = ["-Xmx512M", ...SHORT_LIVED, "-Dmillrace.level=warn"];
 export const BROKER_JAVA = ["-Xms512M", "-Xmx1G", "-Xmn64M", ...SHORT_LIVED, "-Dmillrace.level=info"];
-const LOG_SETTINGS = join(import.meta.dir, "log4j2.properties");
+export const LOG_SETTINGS = join(import.meta.dir, "log4j2.properties");
 const READY = /Kafka Server started/;
 /** Any other failure may be about a directory that Millrace wrote, and a second start could hide it. */
 const TRANSIENT_START_FAILURE = /Address already in use|unable to register with the controller quorum|Timed out while waiting/;

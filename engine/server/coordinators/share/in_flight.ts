@@ -182,12 +182,15 @@ export class InFlight {
     const acquired: AcquiredRange[] = [];
     const holder = { memberId, lockedUntil };
     const limits = this.#limits();
+    // As in Kafka, the room in the window also limits redeliveries, unless there is none.
+    const windowRoom = limits.recordsMax - (this.#endOffset - this.#startOffset);
+    const countMax = windowRoom > 0 ? Math.min(recordsMax, windowRoom) : recordsMax;
     let count = 0;
     for (const { first, last } of batches) {
-      const room = isStrict ? recordsMax - count : Number.POSITIVE_INFINITY;
+      const room = isStrict ? countMax - count : Number.POSITIVE_INFINITY;
       const got = this.#acquireWithin(first, last, room, holder, limits, acquired);
       count += got.count;
-      if (count >= recordsMax || got.isPortion) break;
+      if (count >= countMax || got.isPortion) break;
     }
     this.#check();
     return acquired;

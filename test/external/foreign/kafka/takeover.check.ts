@@ -1,23 +1,33 @@
-/** Millrace takes over an Apache Kafka 3.9 cluster node by node, with metadata.log.dir separate from log.dirs. */
-import { afterAll, expect, test } from "bun:test";
+/**
+ * Millrace takes over clusters of several Apache Kafka releases node by node, with metadata.log.dir separate from
+ * log.dirs, and gives them back.
+ */
+import { afterEach, beforeEach, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { METADATA_VERSION_LATEST } from "../../../../engine/cluster/metadata/record_versions.ts";
 import { formatProperties } from "../../../../engine/core/config/properties.ts";
 import { MAIN, millrace } from "../../../support/cli/harness.ts";
 import { eventually } from "../../../support/node/nodes.ts";
 import { JAVA } from "../../../support/programs/java.ts";
 import { Program, freePorts, hasProgram, mustRun } from "../../../support/programs/process.ts";
-import { BROKER_JAVA, KAFKA_CLUSTER_ID, cacheDir, fetchJars, startKafkaServer } from "../../../support/kafka/kafka.ts";
+import { BROKER_JAVA, KAFKA_CLUSTER_ID, KAFKA_VERSION, LOG_SETTINGS, cacheDir, fetchJars, startKafkaServer } from "../../../support/kafka/kafka.ts";
 
 const TIMEOUT_MS = 600_000;
-const LIB = join(cacheDir(), "kafka-3.9.1", "lib");
-const KAFKA_JAVA = [...JAVA, ...BROKER_JAVA, "-cp", `${LIB}/*`];
+const RELEASES = [
+  { version: "3.9.1", pom: "pom-3.9.xml", level: 21 },
+  { version: "4.3.1", pom: "pom-4.3.xml", level: 30 },
+  { version: KAFKA_VERSION, pom: "pom.xml", level: METADATA_VERSION_LATEST },
+];
 const IS_POSSIBLE = hasProgram("java") && hasProgram("mvn");
-if (!IS_POSSIBLE) console.error("skipped: taking over Kafka 3.9: no java or no mvn on this machine");
+if (!IS_POSSIBLE) console.error("skipped: taking over Kafka: no java or no mvn on this machine");
 
-const root = mkdtempSync(join(tmpdir(), "millrace-takeover-"));
-afterAll(async () => {
+let root: string;
+beforeEach(() => {
+  root = mkdtempSync(join(tmpdir(), "millrace-takeover-"));
+});
+afterEach(async () => {
   await Program.killAll();
   rmSync(root, { recursive: true, force: true });
 });
@@ -47,13 +57,23 @@ function writeConfig(id: 1 | 2): string {
   return file;
 }
 
-async function startKafka(config: string): Promise<Program> {
-  await mustRun([...KAFKA_JAVA, "kafka.tools.StorageTool", "format", "-t", KAFKA_CLUSTER_ID, "-c", config]);
-  return startKafkaServer([...KAFKA_JAVA, "kafka.Kafka", config]);
+async function javaOf({ pom, version }: (typeof RELEASES)[number]): Promise<string[]> {
+  const lib = join(cacheDir(), `kafka-${version}`, "lib");
+  await fetchJars(pom, lib);
+  return [...JAVA, ...BROKER_JAVA, `-Dlog4j2.configurationFile=${LOG_SETTINGS}`, "-cp", `${lib}/*`];
 }
 
-async function replace(kafka: Program, config: string): Promise<Program> {
-  await kafka.stop();
+function format(java: readonly string[], config: string, ...flags: string[]) {
+  return mustRun([...java, "kafka.tools.StorageTool", "format", "-t", KAFKA_CLUSTER_ID, "-c", config, ...flags]);
+}
+
+async function levelOfMetadata(): Promise<number> {
+  const features = JSON.parse(await says("features describe --json")) as { feature: string; level: number }[];
+  return features.find(({ feature }) => feature === "metadata.version")!.level;
+}
+
+async function replace(kafka: Program | null, config: string): Promise<Program> {
+  await kafka?.stop();
   const ours = Program.start([process.execPath, MAIN, "serve", "--config", config]);
   await ours.waitFor(/^millrace ready/m, TIMEOUT_MS);
   return ours;
@@ -73,11 +93,13 @@ function untilInSync(topic: string): Promise<string> {
   );
 }
 
-test.skipIf(!IS_POSSIBLE)(
-  "records stay, and partitions can be reassigned while the controller is still Kafka's",
-  async () => {
-    await fetchJars("pom-3.9.xml", LIB);
+test.skipIf(!IS_POSSIBLE).each(RELEASES)(
+  "from Kafka $version and back, records stay, and partitions can be reassigned under Kafka's controller",
+  async (release) => {
+    const java = await javaOf(release);
+    const startKafka = (config: string) => startKafkaServer([...java, "kafka.Kafka", config]);
     const configs = [writeConfig(1), writeConfig(2)] as const;
+    await Promise.all(configs.map((config) => format(java, config)));
     const kafkas = await Promise.all([startKafka(configs[0]), startKafka(configs[1])]);
     await says("topics --create --topic orders --replica-assignment 2:1");
     await says("topics --create --topic grown --replica-assignment 1");
@@ -104,7 +126,34 @@ test.skipIf(!IS_POSSIBLE)(
       ]);
     }
     expect(second.output + first.output).not.toMatch(/Z error /);
-    expect([await second.stop(), await first.stop()]).toEqual([0, 0]);
+    expect(await levelOfMetadata()).toBe(release.level);
+
+    for (const [at, ours] of [[1, second] as const, [0, first] as const]) {
+      expect(await ours.stop()).toBe(0);
+      await startKafka(configs[at]);
+      await untilInSync("orders");
+    }
+    await says("produce --topic orders", "four\n");
+    expect(await says("consume --topic orders --from-beginning --exit-at-end")).toBe("one\ntwo\nthree\nfour\n");
+  },
+  TIMEOUT_MS,
+);
+
+test.skipIf(!IS_POSSIBLE)(
+  "a new cluster begins with the features and users that Kafka's storage tool has written",
+  async () => {
+    const java = await javaOf(RELEASES.at(-1)!);
+    const configs = [writeConfig(1), writeConfig(2)];
+    const user = ["--add-scram", "SCRAM-SHA-256=[name=first,password=secret]"];
+    await Promise.all(configs.map((config) => format(java, config, ...user)));
+    const [, second] = await Promise.all(configs.map((config) => replace(null, config)));
+    await says("topics --create --topic orders --replica-assignment 2:1");
+    // Kafka's broker has no bootstrap snapshot, so it knows only what the log has.
+    await second!.stop();
+    await startKafkaServer([...java, "kafka.Kafka", configs[1]!]);
+    await untilInSync("orders");
+    expect(await levelOfMetadata()).toBe(METADATA_VERSION_LATEST);
+    expect(await says("configs --describe --entity-type users")).toContain("first");
   },
   TIMEOUT_MS,
 );
