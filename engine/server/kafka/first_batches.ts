@@ -14,7 +14,7 @@ const NOTES_MAX = 20_000;
  *
  * A log takes any sequence from a producer that it does not know. So a later batch that arrives just after a new
  * partition does would be appended, and lock the first one out for good (KAFKA-15591). Requiring sequence 0 in every
- * empty log would prevent that too, but it is fatal to librdkafka and KafkaJS when a topic is deleted and created again.
+ * empty log would prevent that too, but it is fatal to librdkafka and KafkaJS when a topic is created again.
  *
  * Owner: the Broker. Concurrency: none. Errors: none.
  */

@@ -339,7 +339,7 @@ describe("describing configs", () => {
     const codeOf = (resourceType: number, resourceName: string) =>
       describeResource(some, config, { resourceType, resourceName, configurationKeys: null }).errorCode;
     const describedTopic = describeResource(some, config, { resourceType: 2, resourceName: "a", configurationKeys: null });
-    expect(describedTopic.configs).toHaveLength(35);
+    expect(describedTopic.configs).toHaveLength(39);
     expect(describedTopic.configs.find((entry) => entry.name === "flush.messages")!.value).toBe("9223372036854775807");
     const broker = describeResource(some, config, { resourceType: 4, resourceName: "1", configurationKeys: null });
     expect(broker.configs.find((entry) => entry.name === "num.partitions")).toMatchObject({ value: "1", readOnly: true });
