@@ -61,8 +61,8 @@ describe("values", () => {
 });
 
 describe("topic configs", () => {
-  test("are Kafka 4.3's 34, two of ours, and five of the schema registry", () => {
-    expect(TOPIC_CONFIGS.size).toBe(41);
+  test("are Kafka 4.4's 38, two of ours, and five of the schema registry", () => {
+    expect(TOPIC_CONFIGS.size).toBe(45);
     expect([...TOPIC_CONFIGS.keys()]).toEqual([...TOPIC_CONFIGS.keys()].sort());
   });
 
@@ -88,7 +88,7 @@ describe("topic configs", () => {
 });
 
 describe("broker configs", () => {
-  test("know every name of Kafka 4.3 exactly once", () => {
+  test("know every name of Kafka 4.4 exactly once", () => {
     for (const name of BROKER_CONFIGS.keys()) {
       expect(isInertBrokerConfig(name) || REFUSED_BROKER_CONFIGS.has(name), name).toBe(false);
     }
@@ -96,8 +96,9 @@ describe("broker configs", () => {
       expect(isInertBrokerConfig(name), name).toBe(true);
     }
     expect([...BROKER_CONFIGS.keys()]).toEqual([...BROKER_CONFIGS.keys()].sort());
-    // Kafka's 360, three rates that exist only while running, two of its authorizer, and ours.
-    expect(knownBrokerConfigs().size).toBe(360 + 3 + 2 + 23);
+    // Kafka's 379 without the internal group.share.dlq.manager.class.name, three rates that exist only while
+    // running, two of its authorizer, and ours.
+    expect(knownBrokerConfigs().size).toBe(378 + 3 + 2 + 23);
     expect([...knownBrokerConfigs().values()].filter(({ documentation }) => documentation === "")).toEqual([]);
   });
 
