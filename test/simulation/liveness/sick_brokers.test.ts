@@ -69,8 +69,11 @@ test.each([1, 2, 3])("a leader that has handed over does not rejoin before its p
   const ward = new Ward({ seed, onlyLeader: 2, isApart: true });
   ward.setLink(ward.node(2), { lossPercent: 10 });
   ward.until(() => ward.partitions.every(({ leader }) => leader !== 2));
+  // It stays in an ISR that would be too small without it, until another replica has joined.
+  const endMs = ward.nowMs + 4_000;
+  ward.until(() => ward.partitions.every(({ isr }) => !isr.includes(2)), 2_000);
   const count = ward.changes.length;
-  ward.advance(4_000);
+  ward.advance(endMs - ward.nowMs);
   expect(ward.changes.slice(count).filter(({ what }) => /ISR.*2/.test(what))).toEqual([]);
 });
 
