@@ -136,7 +136,7 @@ export class InFlight {
     return this.#startOffset;
   }
 
-  /** The first offset that nobody has been given yet. */
+  /** The first offset of the batches of which nobody has been given anything yet. */
   get endOffset(): Offset {
     return this.#endOffset;
   }
@@ -258,6 +258,8 @@ export class InFlight {
     if (begin > this.#endOffset) this.#push(this.#endOffset, before(begin), RecordState.ARCHIVED, 0);
     const span = this.#push(begin, end, RecordState.ACQUIRED, 1);
     Object.assign(span, holder);
+    // The window always ends with a whole batch, as Kafka's does.
+    if (end < last) this.#push(after(end), last, RecordState.AVAILABLE, 0);
     acquired.push({ first: begin, last: end, deliveryCount: 1 });
     this.#dropDone();
     return end - begin + 1;

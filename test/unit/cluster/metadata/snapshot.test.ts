@@ -34,7 +34,7 @@ describe("records", () => {
   });
 
   const refused: readonly [string, number[], string][] = [
-    ["an unknown record type", [1, 29, 0, 0], "NEWER_FORMAT"],
+    ["an unknown record type", [1, 30, 0, 0], "NEWER_FORMAT"],
     ["a gap among the types", [1, 6, 0, 0], "NEWER_FORMAT"],
     ["a later version", [1, 20, 1, 0], "NEWER_FORMAT"],
     ["another frame", [2, 20, 0, 0], "NEWER_FORMAT"],

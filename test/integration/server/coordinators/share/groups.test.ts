@@ -141,7 +141,7 @@ describe("a share group", () => {
     expect(await one.fetch(topicId, { 0: [] })).toMatchObject([{ values: ["b", "c", "d"] }]);
     expect(await one.acknowledge(topicId, { 0: [[2, 2, ACCEPT]] })).toEqual([0]);
     await until(async () => (await offsets()).length === 2, "the other partition is initialized");
-    expect(await offsets()).toEqual(["work-0: 1 2", "work-1: -1 -1"]);
+    expect(await offsets()).toEqual(["work-0: 1 2", "work-1: 0 0"]); // a further partition of a known topic
     await one.heartbeat(null, -1);
     // The session is still there, but who reads by it has to read what is stored again.
     expect(await alter(2)).toEqual([0, 0]);

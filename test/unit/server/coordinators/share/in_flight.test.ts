@@ -167,6 +167,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])("any steps agree with a model by offset (see
         const isStrict = dice.chance(2);
         const wanted = 1 + dice.below(8);
         const got = window.acquire(member, [range(first, last)], wanted, isStrict, ms(now + 50));
+        const endBefore = model.end;
         let count = 0;
         for (const { deliveryCount, first: begin, last: until } of got) {
           for (let offset: number = begin; offset <= until; offset++, count++) {
@@ -181,6 +182,10 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])("any steps agree with a model by offset (see
             expect(offset).toBeWithin(first, last + 1);
             model.records.set(offset, { state: RecordState.ACQUIRED, count: deliveryCount, holder: member, until: now + 50 });
           }
+        }
+        const hasNew = model.end > endBefore;
+        for (; hasNew && model.end <= last; model.end++) {
+          model.records.set(model.end, { state: RecordState.AVAILABLE, count: 0, holder: "", until: 0 });
         }
         if (isStrict) expect(count).toBeLessThanOrEqual(wanted);
         model.settle();
@@ -228,4 +233,10 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])("any steps agree with a model by offset (see
     const again = new InFlight(window.startOffset, window.stored(), () => LIMITS);
     expect(again.startOffset).toBe(window.startOffset);
   }
+});
+
+test.each([true, false])("a fetch ends with the batch that fills the window (record limit: %p)", (isStrict) => {
+  const window = new InFlight(0 as Offset, [], () => ({ recordsMax: 10, deliveriesMax: 5 }));
+  const got = window.acquire("a", [range(0, 7), range(8, 15), range(16, 23)], 500, isStrict, ms(50));
+  expect([got.at(-1)!.last, window.endOffset]).toEqual([isStrict ? 9 : 15, 16] as Offset[]);
 });
