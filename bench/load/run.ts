@@ -18,7 +18,7 @@ const USAGE = `bun bench/load/run.ts SCENARIO... [options]      ("all" runs ever
   --quick              3 rounds of 1 s and nothing thrown out: an indication, not a figure to report
   --rounds N           rounds that must count (default 10)
   --duration-ms N      length of a slice (default 2000); --warmup-ms N before it (default 1000)
-  --vs kafka           an Apache Kafka 4.3.1 beside (Java; Maven fetches it, or $KAFKA_LIB)
+  --vs kafka           an Apache Kafka 4.4.0 beside (Java; Maven fetches it, or $KAFKA_LIB)
   --vs DIR             another checkout of Millrace beside, in place of the floors (produce, small, fetch, durable)
   --floors-only        without Millrace: what this machine gives
   --steal-max X        throw slices out above this share of stolen processor time (default 0.01)

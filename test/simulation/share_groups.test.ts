@@ -35,7 +35,10 @@ test("what one leader was told is done is not delivered by the next", () => {
 });
 
 test("members wait while what is stored of their group moves to another broker", () => {
-  const harness = new ClusterHarness(62, 4, { ...SHARE_PROPERTIES, "share.coordinator.state.topic.num.partitions": "1" });
+  const harness = new ClusterHarness(62, 4, {
+    ...SHARE_PROPERTIES,
+    "share.coordinator.state.topic.num.partitions": "1",
+  });
   harness.createTopic("t", [[1]]);
   joinShareGroup(harness, "g");
   const { id: topicId } = harness.cluster.image.topic("t")!;

@@ -14,7 +14,7 @@ export interface Result {
   readonly out: string;
 }
 
-export const GOLDEN_FILE = join(import.meta.dir, "kafka-4.3.1.json");
+export const GOLDEN_FILE = join(import.meta.dir, "kafka-4.4.0.json");
 
 const CONSUME = "console-consumer @B --from-beginning";
 const CLUSTER_ID = "MkU3OEVBNTcwNTJENDM2Qk";
@@ -98,13 +98,15 @@ export const CASES: readonly Case[] = [
   ["cluster list-endpoints @B"],
   ["features @B describe"],
   ["features @B upgrade --feature metadata.version=30 --dry-run"],
+  ["features @B upgrade --feature share.version=2 --dry-run"],
   ["metadata-quorum @B describe --status"],
   ["transactions @B list"],
   ["transactions @B describe-producers --topic created --partition 0"],
   ["broker-api-versions @B"],
+  ["cluster api-versions @B"],
   ["storage info -c @D/server.properties"],
-  [`storage format --standalone -t ${CLUSTER_ID} -c @D/server.properties`],
-  [`storage format --standalone -t ${CLUSTER_ID} -c @D/server.properties`],
+  [`storage format --standalone -r 4.4 -t ${CLUSTER_ID} -c @D/server.properties`],
+  [`storage format --standalone -r 4.4 -t ${CLUSTER_ID} -c @D/server.properties`],
   [`storage format --standalone --ignore-formatted --cluster-id=${CLUSTER_ID} --config @D/server.properties`],
   ["storage info -c @D/server.properties"],
 ];

@@ -16,6 +16,7 @@ export const USAGE_ONLY: readonly string[] = [
   "tools/ui/",
 ];
 
+const FEATURES = "system/remedies/features.test.ts";
 const MACHINE_BACKUPS = "system/backup/machine.test.ts";
 const REMOVED = followed(MEMBERS, "lost for good is removed");
 const ADDED = followed(MEMBERS, "gets the voters that it lacks");
@@ -27,6 +28,9 @@ const AS_BEFORE = repeated(DISKS, "goes on without its damaged cluster.propertie
 
 // prettier-ignore
 const REMEDIES: readonly Entry[] = [
+  ["cluster/metadata/configs/dead_letter_configs.ts", "share.version=2", followed(FEATURES, "a dead-letter queue")],
+  ["cluster/store/config_warnings.ts", "on the controllers too", open("the limits are tested on plans, not through the command")],
+  ["cluster/metadata/release_features.ts", "--release-version", followed(FEATURES, "is unregistered")],
   ["tools/admin/cluster/cluster.ts", "has lost its disk", followed(DISKS, "the flags that millrace cluster prints")],
   ["tools/admin/cluster/cluster.ts", "quorum rescue", RESCUED],
   ["tools/admin/cluster/cluster_remove.ts", "or add --lose-records", followed(MOVES, "the only node with znodes")],
@@ -126,7 +130,7 @@ const USAGE_MESSAGES: Readonly<Record<string, readonly string[]>> = {
   "tools/admin/cluster/cluster.ts": ["cluster compare", "[compare"],
   "tools/admin/cluster/cluster_compare.ts": ["select a topic"],
   "tools/admin/cluster/cluster_remove.ts": ["by their ids", "see `millrace cluster`"],
-  "tools/admin/cluster/features.ts": ["write `millrace"],
+  "tools/admin/cluster/features.ts": ["write `millrace", "give either"],
   "tools/admin/cluster/log_dirs.ts": ["give --describe"],
   "tools/admin/cluster/node_ids.ts": ["there is no node"],
   "tools/admin/cluster/quorum.ts": ["name a broker", "--replication"],

@@ -24,7 +24,7 @@ const script = (line: string, input?: string | Uint8Array): Promise<Outcome> =>
 const start = (line: string): Program =>
   Program.start([process.execPath, MAIN, "kafka-script", ...stage.argumentsOf(line)]);
 
-describe("as Kafka 4.3.1", () => {
+describe("as Kafka 4.4.0", () => {
   const golden = JSON.parse(readFileSync(GOLDEN_FILE, "utf8")) as Result[];
   const cases = [...CASES, ...MEMBER_CASES];
 
@@ -53,7 +53,7 @@ test(
     const names = readFileSync(join(MAIN, "../kafka_scripts/names.txt"), "utf8").trim().split("\n");
     expect(names.sort()).toEqual([...SCRIPTS.keys(), "kafka-run-class"].sort());
     expect((await millrace(["--help"])).out).not.toContain("kafka-script");
-    expect((await script("topics --version")).out).toBe("4.3.1\n");
+    expect((await script("topics --version")).out).toBe("4.4.0\n");
     expect((await script("topics --help")).out).toContain("Usage: kafka-topics [flags]\n");
   },
   TIMEOUT_MS,

@@ -64,6 +64,9 @@ export async function removeController(cluster: Cluster, flags: Flags, terminal:
   const given = flags.text("controller-directory-id");
   const isWanted = (directoryId: string) => given === undefined || directoryId === given;
   const found = voters.filter((voter) => voter.id === id && isWanted(voter.directoryId));
+  const unregisters = flags.switch("unregister");
+  // The command may be repeated after its second step has failed.
+  if (unregisters && !voters.some((voter) => voter.id === id)) return unregister(cluster, id, terminal);
   if (found.length === 0) throw new UsageError(`--controller-id ${id}: no voter has this id`);
   if (found.length > 1) {
     const ids = found.map(({ directoryId }) => directoryId).join(", ");
@@ -75,7 +78,10 @@ export async function removeController(cluster: Cluster, flags: Flags, terminal:
   terminal.out(`controller ${id} is no longer a voter\n`);
   const risk = znodeRisk(quorum, [id]);
   if (risk !== null) terminal.error(`keep its disk: ${risk}\n`);
-  if (!flags.switch("unregister")) return;
+  if (unregisters) await unregister(cluster, id, terminal);
+}
+
+async function unregister(cluster: Cluster, id: number, terminal: Terminal): Promise<void> {
   await unregisterController(cluster, id);
   terminal.out(`controller ${id} is no longer registered\n`);
 }

@@ -1,5 +1,5 @@
 /**
- * Tests ACL compatibility with Apache Kafka 4.3.1: kafka-acls works against Millrace, and each broker loads the ACLs
+ * Tests ACL compatibility with Apache Kafka: kafka-acls works against Millrace, and each broker loads the ACLs
  * that the other stored in a data directory.
  */
 import { afterAll, expect, test } from "bun:test";

@@ -1,6 +1,6 @@
 /**
  * A data directory that has lost its metadata log: the topics that `--adopt` makes from the folders hold every
- * record, group and open transaction, and Apache Kafka 4.3.1 opens the directory afterwards.
+ * record, group and open transaction, and Apache Kafka opens the directory afterwards.
  */
 import { afterAll, afterEach, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";

@@ -1,5 +1,5 @@
 /**
- * Tests three combined broker/controller nodes, mixing Apache Kafka 4.3.1 and Millrace.
+ * Tests three combined broker/controller nodes, mixing Apache Kafka and Millrace.
  *
  * - Millrace replaces the Kafka nodes in place, one by one, under load from Kafka's clients; then all roll back.
  *   MILLRACE_VOTERS=fixed lists the voters in the properties instead of the log.

@@ -1,5 +1,5 @@
 /**
- * Compaction by two brokers: Millrace and Apache Kafka 4.3.1 compact copies of one directory, and what is left
+ * Compaction by two brokers: Millrace and Apache Kafka compact copies of one directory, and what is left
  * must be the same, batch by batch; then Kafka opens what Millrace compacted, reads it, and compacts on.
  */
 import { afterAll, afterEach, describe, expect, test } from "bun:test";

@@ -1,5 +1,5 @@
 /**
- * A Millrace broker in an Apache Kafka 4.3.1 cluster loses one of its two disks. Kafka's controller must move only the
+ * A Millrace broker in an Apache Kafka cluster loses one of its two disks. Kafka's controller must move only the
  * leaders on that disk. The broker restarts without the disk, and all replicas rejoin the ISR after its repair.
  */
 import { afterAll, expect, test } from "bun:test";

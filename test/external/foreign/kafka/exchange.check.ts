@@ -1,5 +1,5 @@
 /**
- * One data directory, two brokers: Apache Kafka 4.3.1 opens what Millrace wrote and Millrace what Kafka
+ * One data directory, two brokers: Apache Kafka opens what Millrace wrote and Millrace what Kafka
  * wrote, after clean stops and after kill -9, with snapshots of the metadata and without, and back again.
  * Every record, offset and config must be the same to the eyes of a third program.
  */

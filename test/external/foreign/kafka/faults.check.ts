@@ -1,5 +1,5 @@
 /**
- * Runs every kind of client on a mixed cluster of Apache Kafka 4.3.1 and Millrace while each broker is stopped, killed
+ * Runs every kind of client on a mixed cluster of Apache Kafka and Millrace while each broker is stopped, killed
  * and frozen, and one is replaced by the other kind. No client may see an error, and no acknowledged record may be lost
  * or duplicated. Coordinators must keep their state as they move between kinds, so no group rebalances.
  */

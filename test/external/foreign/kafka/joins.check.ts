@@ -1,4 +1,4 @@
-/** A broker joins an Apache Kafka 4.3.1 cluster or reports why it cannot. faults.check.ts covers broker failures. */
+/** A broker joins an Apache Kafka cluster or reports why it cannot. faults.check.ts covers broker failures. */
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

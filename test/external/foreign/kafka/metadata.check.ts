@@ -1,5 +1,5 @@
 /**
- * What Millrace puts into the metadata log, in the hands of Apache Kafka 4.3.1: a topic's flush.mode and
+ * What Millrace puts into the metadata log, in the hands of Apache Kafka: a topic's flush.mode and
  * compressed.batch.check stand in nobody's way and outlive Kafka's snapshots, and directories of older releases stay theirs.
  */
 import { afterAll, afterEach, describe, expect, test } from "bun:test";

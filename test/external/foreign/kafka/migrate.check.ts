@@ -1,5 +1,5 @@
 /**
- * Runs the commands of docs/start/migrate-from-kafka.md under load from Kafka's clients. Millrace replaces three Apache Kafka 4.3.1
+ * Runs the commands of docs/start/migrate-from-kafka.md under load from Kafka's clients. Millrace replaces three Apache Kafka
  * brokers, reusing each one's directory and properties file, and is then rolled back.
  */
 import { afterAll, describe, expect, test } from "bun:test";

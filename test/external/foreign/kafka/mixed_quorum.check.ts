@@ -1,5 +1,5 @@
 /**
- * One Apache Kafka 4.3.1 controller and two Millrace controllers form a quorum. The leader is repeatedly stopped or
+ * One Apache Kafka controller and two Millrace controllers form a quorum. The leader is repeatedly stopped or
  * killed; both kinds must win elections and keep what earlier leaders committed.
  */
 import { afterAll, describe, expect, test } from "bun:test";

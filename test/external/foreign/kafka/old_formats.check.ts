@@ -1,5 +1,5 @@
 /**
- * Topics from before Kafka 0.11: Millrace and Apache Kafka 4.3.1 serve copies of one directory whose older
+ * Topics from before Kafka 0.11: Millrace and Apache Kafka serve copies of one directory whose older
  * segments hold message formats 0 and 1. A Java consumer, librdkafka (kcat) and timestamp lookups must get the same
  * results. Then both brokers compact such a topic, and each opens the other's output.
  */

@@ -1,5 +1,5 @@
 /**
- * Tests operator tasks on a mixed cluster of Apache Kafka 4.3.1 and Millrace, through brokers of both kinds:
+ * Tests operator tasks on a mixed cluster of Apache Kafka and Millrace, through brokers of both kinds:
  * reassignment, leader election, describing the quorum, and rack-aware follower fetching.
  */
 import { afterAll, describe, expect, test } from "bun:test";

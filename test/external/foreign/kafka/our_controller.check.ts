@@ -1,5 +1,5 @@
 /**
- * Runs an Apache Kafka 4.3.1 broker and a Millrace broker under a Millrace controller. Kafka loads our metadata
+ * Runs an Apache Kafka broker and a Millrace broker under a Millrace controller. Kafka loads our metadata
  * snapshot, holds replicas, takes over when our broker dies, and forwards its tools' requests to our controller.
  */
 import { afterAll, describe, expect, test } from "bun:test";

@@ -1,5 +1,5 @@
 /**
- * Tests TLS and SASL with Apache Kafka 4.3.1. Kafka's tools authenticate to a cluster with a Kafka controller, in which
+ * Tests TLS and SASL with Apache Kafka. Kafka's tools authenticate to a cluster with a Kafka controller, in which
  * a Kafka broker and a Millrace broker replicate from each other.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";

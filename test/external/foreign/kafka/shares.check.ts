@@ -142,7 +142,9 @@ class Side {
   }
 
   async letters(): Promise<string[]> {
-    const topics = [{ topic: `dlq.${this.#name}`, partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1e7 }] }];
+    const topics = [
+      { topic: `dlq.${this.#name}`, partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1e7 }] },
+    ];
     const request = { maxWaitMs: 0, minBytes: 0, maxBytes: 1e7, topics, forgottenTopicsData: [] };
     const { responses } = await this.#admin.call({ request: fetchRequest, response: fetchResponse }, request, 12);
     const bytes = responses[0]!.partitions[0]!.records ?? new Uint8Array(0);
@@ -204,7 +206,10 @@ async function play(seed: number): Promise<void> {
       const got = await Promise.all(sides.map((side) => side.fetch(member, fields)));
       const hasRedelivery = got.some(({ deliveries }) => deliveries.some(([, count]) => count > 1));
       if (hasRedelivery) await catchUp(sides, member, got);
-      const { deliveries } = await both(`${member} fetches ${JSON.stringify(fields)}`, async (side) => got[sides.indexOf(side)]!);
+      const { deliveries } = await both(
+        `${member} fetches ${JSON.stringify(fields)}`,
+        async (side) => got[sides.indexOf(side)]!,
+      );
       for (const [offset, count] of deliveries) own.set(offset, count);
     } else {
       const offsets = [...own.keys()].sort((first, second) => first - second);
@@ -212,7 +217,9 @@ async function play(seed: number): Promise<void> {
       const common = one([ACCEPT, RELEASE, RELEASE, REJECT, null]);
       const types = chosen.map(() => common ?? one([ACCEPT, RELEASE, REJECT, RENEW]));
       const said = runsOf(chosen, types);
-      expect(await both(`${member} says ${JSON.stringify(said)}`, (side) => side.acknowledge(member, said))).toEqual([0]);
+      expect(await both(`${member} says ${JSON.stringify(said)}`, (side) => side.acknowledge(member, said))).toEqual([
+        0,
+      ]);
       for (const [at, offset] of chosen.entries()) {
         const isDead = types[at] === REJECT || (types[at] === RELEASE && own.get(offset) === deliveriesMax);
         if (isDead) letterCount++;

@@ -12,7 +12,15 @@ import { MAIN, millrace } from "../../../support/cli/harness.ts";
 import { eventually } from "../../../support/node/nodes.ts";
 import { JAVA } from "../../../support/programs/java.ts";
 import { Program, freePorts, hasProgram, mustRun } from "../../../support/programs/process.ts";
-import { BROKER_JAVA, KAFKA_CLUSTER_ID, KAFKA_VERSION, LOG_SETTINGS, cacheDir, fetchJars, startKafkaServer } from "../../../support/kafka/kafka.ts";
+import {
+  BROKER_JAVA,
+  KAFKA_CLUSTER_ID,
+  KAFKA_VERSION,
+  LOG_SETTINGS,
+  cacheDir,
+  fetchJars,
+  startKafkaServer,
+} from "../../../support/kafka/kafka.ts";
 
 const TIMEOUT_MS = 600_000;
 const RELEASES = [

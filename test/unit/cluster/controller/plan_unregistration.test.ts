@@ -30,7 +30,13 @@ function withControllers(level: number, voterIds: number[]) {
     [2, 3].map((controllerId) => ({
       kind: "registerController",
       version: 0,
-      value: { controllerId, incarnationId: numberedId(controllerId), zkMigrationReady: false, endPoints: [], features },
+      value: {
+        controllerId,
+        incarnationId: numberedId(controllerId),
+        zkMigrationReady: false,
+        endPoints: [],
+        features,
+      },
     })),
   );
   return { ...planContext(image), isVoter: (id: number) => voterIds.includes(id) };
