@@ -171,6 +171,7 @@ function opsRefusal(entity: Entity, ops: QuotaAlteration["ops"]): string | null 
     if (remove) continue;
     const known = keys.get(key);
     if (known === undefined) return `Invalid configuration key ${key}`;
+    if (!Number.isFinite(value)) return `Quota ${key} must be a finite number`;
     if (!(value > 0)) return `Quota ${key} must be greater than 0`;
     if (value > known.most) return `Proposed value for ${key} is too large.`;
     if (known.isWhole && value % 1 > WHOLE_WITHIN) return `${key} cannot be a fractional value.`;
