@@ -6,7 +6,10 @@ export function hasIntervalPassed(sinceMs: number, intervalMs: number, nowMs: nu
   return nowMs < sinceMs || nowMs >= sinceMs + intervalMs;
 }
 
-/** Whether a group may compute another target assignment. `assignedMs` is 0 if it has none yet. */
+/** The timestamp of a new or empty group's target assignment, so that the interval does not delay its next member. */
+export const NEVER_ASSIGNED = 0;
+
+/** Whether a group may compute another target assignment. */
 export function isAssignmentDue(assignedMs: number, intervalMs: number, nowMs: number): boolean {
-  return assignedMs === 0 || hasIntervalPassed(assignedMs, intervalMs, nowMs);
+  return assignedMs === NEVER_ASSIGNED || hasIntervalPassed(assignedMs, intervalMs, nowMs);
 }

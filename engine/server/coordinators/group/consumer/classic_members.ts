@@ -48,7 +48,7 @@ export function planJoining(
   }
   const isNew = request.memberId === "";
   const memberId = isNew ? freshId : request.memberId;
-  checkRoom(group, memberId, rules.membersMax);
+  checkRoom(group, memberId, groupInstanceId, rules.membersMax);
   if (!supports(group, protocolType, protocols.map(({ name }) => name))) {
     refuse(ErrorCode.INCONSISTENT_GROUP_PROTOCOL, `Member ${memberId}'s protocols are not supported.`);
   }

@@ -96,7 +96,7 @@ export function planHeartbeat(
   records: readonly StateRecord[] = [],
 ): Plan<HeartbeatAnswer> {
   const { memberId, owned, topicNames, topicRegex } = request;
-  checkRoom(group, memberId, context.rules.membersMax);
+  checkRoom(group, memberId, request.instanceId, context.rules.membersMax);
   const plan = [...records];
   const member = findMember(group, request, plan);
   const updated = described(member, request);
@@ -121,8 +121,9 @@ export function planHeartbeat(
   };
 }
 
-/** GROUP_MAX_SIZE_REACHED for who is not a member of a full group. */
-export function checkRoom(group: ConsumerGroup, memberId: string, membersMax: number): void {
+/** GROUP_MAX_SIZE_REACHED for who is not a member of a full group. A known instance id cannot add a member. */
+export function checkRoom(group: ConsumerGroup, memberId: string, instanceId: string | null, membersMax: number): void {
+  if (group.staticMember(instanceId) !== null) return;
   if (group.members.size < membersMax || group.member(memberId) !== null) return;
   refuse(
     ErrorCode.GROUP_MAX_SIZE_REACHED,

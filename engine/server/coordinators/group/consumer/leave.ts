@@ -1,4 +1,5 @@
 import type { StateRecord } from "../../runtime/state_machine.ts";
+import { NEVER_ASSIGNED } from "../interval.ts";
 import type { ConsumerGroup } from "./consumer_group.ts";
 import type { HeartbeatAnswer, HeartbeatRequest } from "./heartbeat.ts";
 import { holderOf, unknownMember } from "./heartbeat.ts";
@@ -9,7 +10,7 @@ import { Outlook } from "./outlook.ts";
 import { NO_OWNED, withEpoch } from "./partitions.ts";
 import type { MutablePartitions, OwnedPartitions } from "./partitions.ts";
 import type { Plan } from "./plan.ts";
-import { currentRecord, groupEpochRecord, memberTombstones, regexTombstone } from "./records.ts";
+import { currentRecord, groupEpochRecord, memberTombstones, regexTombstone, targetEpochRecord } from "./records.ts";
 import type { Topics } from "./topics.ts";
 
 /** The member that leaves; UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID. */
@@ -56,6 +57,7 @@ export function planRemoval(
       .filter((regex) => !outlook.regexCounts.has(regex) && group.resolved.has(regex))
       .map((regex) => regexTombstone(groupId, regex)),
     groupEpochRecord(groupId, group.epoch + 1, metadataHash(outlook.topicNames(), topics)),
+    ...(outlook.memberCount === 0 ? [targetEpochRecord(groupId, group.epoch + 1, NEVER_ASSIGNED)] : []),
   ];
 }
 

@@ -73,12 +73,13 @@ export class Outlook {
     return this.#regexes.size === 1 && count === memberCount && this.#names.size === 0;
   }
 
-  /** The assignor that most members ask for; `fallback` where none does. */
+  /** The assignor that most members ask for; `fallback` where none does. Ties do not depend on join order. */
   preferredAssignor(fallback: string): string {
     let preferred = fallback;
     let most = 0;
     for (const [name, count] of this.#assignors) {
-      if (count > most) [preferred, most] = [name, count];
+      const winsTie = count === most && preferred !== fallback && (name === fallback || name < preferred);
+      if (count > most || winsTie) [preferred, most] = [name, count];
     }
     return preferred;
   }

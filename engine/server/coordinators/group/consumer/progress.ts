@@ -6,7 +6,7 @@ import type { ConsumerMember } from "./member.ts";
 import { hashNumber, metadataHash } from "./metadata_hash.ts";
 import { Outlook } from "./outlook.ts";
 import type { TopicPartitions } from "./partitions.ts";
-import type { PlanContext, TimerChange } from "./plan.ts";
+import type { ConsumerRules, PlanContext, TimerChange } from "./plan.ts";
 import { reconcile } from "./reconcile.ts";
 import type { MemberTarget } from "./target.ts";
 import { planTarget } from "./target.ts";
@@ -37,7 +37,8 @@ const NONE_FRESH: ReadonlyMap<string, ResolvedRegex> = new Map();
  *
  *   1. The member is described anew, if it changed.
  *   2. Patterns that are new or out of date are matched.
- *   3. The group's epoch goes up if the subscription changed, or what it depends on (metadata_hash.ts).
+ *   3. The group's epoch goes up if the subscription changed, or what it depends on (metadata_hash.ts), or the
+ *      assignor that most members ask for.
  *   4. A target assignment is made if the epoch is ahead of it.
  *   5. The member takes a step towards its target.
  */
@@ -57,11 +58,24 @@ export function planProgress(
   const outlook = outlookOf(group, updated, fresh);
   const isRegexKnown = regexOf(updated) === null || outlook.resolved.has(regexOf(updated)!);
   const bumps = namesChanged
+    || (member.assignor !== updated.assignor && changesAssignor(outlook, context.rules))
+    || mergesMembers(outlook)
     || (regexChanged && isRegexKnown && (regexOf(updated) !== null || regexOf(member) !== null))
     || [...fresh].some(([regex, resolved]) => !sameTopics(group.resolved.get(regex), resolved));
   const epoch = planEpoch(outlook, bumps, context, records); // 3
   const target = planTarget(outlook, epoch, context, records); // 4
   return planStep(outlook, target, namesChanged || regexChanged, reported, context, records); // 5
+}
+
+function changesAssignor(outlook: Outlook, { assignors }: ConsumerRules): boolean {
+  const [fallback] = assignors.keys();
+  const before = new Outlook(outlook.group, new Set(), null);
+  return before.preferredAssignor(fallback!) !== outlook.preferredAssignor(fallback!);
+}
+
+/** A member that joins again with another one's instance id gives up its own target, which needs a new owner. */
+function mergesMembers({ group, memberCount }: Outlook): boolean {
+  return memberCount < group.memberCount;
 }
 
 /** A static member that takes another's place stands for it everywhere. */

@@ -40,7 +40,9 @@ export function planTarget(
   }
   const assignment = assign(outlook, context); // c
   for (const [memberId, partitions] of assignment) {
-    const former = group.targets.get(memberId);
+    // The records that replace a static member have given it its predecessor's target.
+    const holder = memberId === arriving.memberId ? group.staticMember(arriving.instanceId) : null;
+    const former = group.targets.get(holder?.memberId ?? memberId);
     if (former !== undefined && samePartitions(former, partitions)) continue;
     records.push(targetRecord({ groupId: group.groupId, memberId }, partitions));
   }

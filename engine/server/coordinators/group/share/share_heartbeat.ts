@@ -9,7 +9,7 @@ import type { Partitions, TopicPartitions } from "../consumer/partitions.ts";
 import { refuse } from "../consumer/plan.ts";
 import { existingIds } from "../consumer/topics.ts";
 import type { Topics } from "../consumer/topics.ts";
-import { isAssignmentDue } from "../interval.ts";
+import { NEVER_ASSIGNED, isAssignmentDue } from "../interval.ts";
 import { assignSimple } from "./assign_simple.ts";
 import { assignableOf } from "./share_group.ts";
 import type { ShareGroup } from "./share_group.ts";
@@ -174,6 +174,7 @@ export function planShareLeave(group: ShareGroup, member: ShareMember, topics: T
     targetTombstone(key),
     memberTombstone(key),
     groupEpochRecord(groupId, group.epoch + 1, hashOf(group, member, null, topics)),
+    ...(group.memberCount === 1 ? [targetEpochRecord(groupId, group.epoch + 1, NEVER_ASSIGNED)] : []),
   ];
 }
 
