@@ -100,6 +100,8 @@ export const SERVED_APIS: readonly ServedApi[] = [
   lazy("DescribeShareGroupOffsets", () => require("./handlers/share_group_offsets.ts")),
   lazy("AlterShareGroupOffsets", () => require("./handlers/share_group_offsets.ts")),
   lazy("DeleteShareGroupOffsets", () => require("./handlers/share_group_offsets.ts")),
+  lazy("StreamsGroupTopologyDescriptionUpdate", () =>
+    require("./handlers/streams_group_topology_description_update.ts")),
 ];
 
 /** What Millrace's brokers serve to each other and to its commands besides. No client is told of it. */

@@ -163,7 +163,7 @@ function streamsGroup(group: DescribedStreamsGroup, coordinator: string): Descri
     groupId: group.groupId,
     type: "streams",
     state: group.groupState,
-    assignor: "",
+    assignor: group.assignorName ?? "",
     coordinator,
     groupEpoch: group.groupEpoch,
     targetEpoch: group.assignmentEpoch,

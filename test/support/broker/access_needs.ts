@@ -122,6 +122,7 @@ export const NEEDS: Readonly<Record<string, readonly Need[] | ((version: number)
   ReadShareGroupStateSummary: [cluster("CLUSTER_ACTION")],
   StreamsGroupHeartbeat: [group("READ"), topic("DESCRIBE")],
   StreamsGroupDescribe: [group("DESCRIBE"), topic("DESCRIBE")],
+  StreamsGroupTopologyDescriptionUpdate: [group("READ")],
   DescribeShareGroupOffsets: [group("DESCRIBE"), topic("DESCRIBE")],
   AlterShareGroupOffsets: [group("READ"), topic("READ")],
   DeleteShareGroupOffsets: [group("DELETE"), topic("READ")],

@@ -59,6 +59,10 @@ import type {
   deleteShareGroupOffsetsRequest,
   deleteShareGroupOffsetsResponse,
 } from "../../../core/wire/api/92_delete_share_group_offsets.ts";
+import type {
+  streamsGroupTopologyDescriptionUpdateRequest,
+  streamsGroupTopologyDescriptionUpdateResponse,
+} from "../../../core/wire/api/93_streams_group_topology_description_update.ts";
 import type { Rights } from "../../security/authorizer.ts";
 import type { AnswerOf } from "../call.ts";
 import {
@@ -124,6 +128,11 @@ const streamsGroupHeartbeat = guard<typeof streamsGroupHeartbeatRequest, typeof 
     return isBad || mayDescribe(rights, topics) ? go(request) : { ...TOPIC_DENIED, ...nothing };
   },
 );
+
+const streamsGroupTopologyDescriptionUpdate = guard<
+  typeof streamsGroupTopologyDescriptionUpdateRequest,
+  typeof streamsGroupTopologyDescriptionUpdateResponse
+>((request, { go, rights }) => (rights.allow(READ_GROUP, request.groupId) ? go(request) : GROUP_DENIED));
 
 const HIDDEN = {
   errorCode: TOPIC_DENIED.errorCode,
@@ -319,6 +328,7 @@ export const NEW_GROUP_ACCESS = {
   ReadShareGroupStateSummary: readShareGroupStateSummary,
   StreamsGroupHeartbeat: streamsGroupHeartbeat,
   StreamsGroupDescribe: streamsGroupDescribe,
+  StreamsGroupTopologyDescriptionUpdate: streamsGroupTopologyDescriptionUpdate,
   DescribeShareGroupOffsets: describeShareGroupOffsets,
   AlterShareGroupOffsets: alterShareGroupOffsets,
   DeleteShareGroupOffsets: deleteShareGroupOffsets,

@@ -1,7 +1,8 @@
 /**
- * StreamsGroupDescribe (89), version 0: describes the topology, members and tasks of Kafka Streams groups.
+ * StreamsGroupDescribe (89), versions 0-1: describes the topology, members and tasks of Kafka Streams groups.
  *
  * GROUP_ID_NOT_FOUND for a group that does not exist, or is of another protocol; INVALID_GROUP_ID for "".
+ * A request for the topology's description gets NOT_STORED, as from a Kafka without a plugin to store it.
  */
 import type { StreamsDescription } from "../../coordinators/group/streams/streams_describe.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
@@ -21,6 +22,8 @@ import { hasStreamsGroups } from "./streams_group_heartbeat.ts";
 type Response = AnswerOf<typeof streamsGroupDescribeResponse>;
 type Described = Response["groups"][number];
 
+const DescriptionStatus = { NOT_REQUESTED: 0, NOT_STORED: 1 } as const;
+
 export const streamsGroupDescribe = servedApi(
   findApi(streamsGroupDescribeRequest.apiKey),
   streamsGroupDescribeRequest,
@@ -29,14 +32,15 @@ export const streamsGroupDescribe = servedApi(
 );
 
 async function handle(
-  { groupIds, includeAuthorizedOperations }: ValueOf<typeof streamsGroupDescribeRequest>,
+  { groupIds, includeAuthorizedOperations, includeTopologyDescription }: ValueOf<typeof streamsGroupDescribeRequest>,
   call: Call,
 ): Promise<Response> {
   const isServed = hasStreamsGroups(call);
   const operations = includeAuthorizedOperations ? GROUP_OPERATIONS : OPERATIONS_NOT_ASKED;
+  const status = includeTopologyDescription ? DescriptionStatus.NOT_STORED : DescriptionStatus.NOT_REQUESTED;
   const groups = await forGroups(call.services.clock, once(groupIds), async (groupId) => {
     if (!isServed) return refusal(groupId, ErrorCode.UNSUPPORTED_VERSION, null);
-    return describedGroup(groupId, await call.services.groups.describeStreams(groupId), operations);
+    return describedGroup(groupId, await call.services.groups.describeStreams(groupId), operations, status);
   });
   return { groups };
 }
@@ -45,9 +49,10 @@ function describedGroup(
   groupId: string,
   found: StreamsDescription | KafkaError,
   authorizedOperations: number,
+  topologyDescriptionStatus: number,
 ): Described {
   if (found instanceof KafkaError) return refusal(groupId, found.errorCode, found.message);
-  return { ...found, errorCode: ErrorCode.NONE, authorizedOperations };
+  return { ...found, errorCode: ErrorCode.NONE, authorizedOperations, topologyDescriptionStatus };
 }
 
 function refusal(groupId: string, errorCode: ErrorCode, errorMessage: string | null): Described {

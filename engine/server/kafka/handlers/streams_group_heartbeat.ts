@@ -1,14 +1,15 @@
 /**
- * StreamsGroupHeartbeat (88), version 0: a Kafka Streams thread (KIP-1071) joins with its topology, stays alive,
+ * StreamsGroupHeartbeat (88), versions 0-1: a Kafka Streams thread (KIP-1071) joins with its topology, stays alive,
  * reports revoked tasks, or leaves. The broker responds once the changes are durable.
  *
  * - Without streams.version 1 among the cluster's features: UNSUPPORTED_VERSION.
- * - As with Kafka 4.3, these are refused with INVALID_REQUEST: static members, patterns of source topics,
- *   warm-up tasks, offsets of tasks.
+ * - As in Kafka 4.4, patterns of source topics are refused with INVALID_REQUEST.
+ * - Version 1 never asks for the topology's description, like a Kafka without a plugin to store it.
  * - Missing internal topics are created in the background; the response reports them in its statuses.
  * - The response includes the tasks when they change and when the member joins.
  * - Codes: INVALID_REQUEST, STREAMS_INVALID_TOPOLOGY, GROUP_ID_NOT_FOUND, GROUP_MAX_SIZE_REACHED,
- *   UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH, and those of a coordinator that loads or is not here.
+ *   UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH, UNRELEASED_INSTANCE_ID, FENCED_INSTANCE_ID, and those of a coordinator
+ *   that loads or is not here.
  */
 import { describeTasks } from "../../coordinators/group/streams/streams_describe.ts";
 import type { StreamsHeartbeatRequest } from "../../coordinators/group/streams/streams_heartbeat.ts";
@@ -48,8 +49,9 @@ export function hasStreamsGroups({ services }: Call): boolean {
 
 async function handle(request: Request, call: Call): Promise<Response> {
   if (!hasStreamsGroups(call)) return refusal(ErrorCode.UNSUPPORTED_VERSION, null);
-  const notServed = unservedReason(request);
-  if (notServed !== null) return refusal(ErrorCode.INVALID_REQUEST, notServed);
+  if (request.topology?.subtopologies.some(({ sourceTopicRegex }) => sourceTopicRegex.length > 0) === true) {
+    return refusal(ErrorCode.INVALID_REQUEST, "Regular expressions for source topics are not supported yet.");
+  }
   const wrongTopic = topicRefusal(request);
   if (wrongTopic !== null) return refusal(ErrorCode.STREAMS_INVALID_TOPOLOGY, wrongTopic);
   const heartbeat = heartbeatFrom(request, call);
@@ -65,21 +67,13 @@ async function handle(request: Request, call: Call): Promise<Response> {
     memberId,
     memberEpoch,
     heartbeatIntervalMs,
+    taskOffsetIntervalMs: response.taskOffsetIntervalMs,
+    acceptableRecoveryLag: response.acceptableRecoveryLag,
     status: [...statuses],
     ...(tasks === null ? {} : describeTasks(tasks)),
     endpointInformationEpoch: endpointEpoch,
     partitionsByUserEndpoint: endpoints === null ? null : [...endpoints],
   };
-}
-
-/** Detects protocol features that Kafka 4.3 does not support yet. */
-function unservedReason({ instanceId, taskEndOffsets, taskOffsets, topology, warmupTasks }: Request): string | null {
-  if (instanceId !== null) return "Static membership is not yet supported.";
-  if (taskOffsets !== null) return "TaskOffsets are not supported yet.";
-  if (taskEndOffsets !== null) return "TaskEndOffsets are not supported yet.";
-  if (warmupTasks !== null && warmupTasks.length > 0) return "WarmupTasks are not supported yet.";
-  const hasPatterns = topology?.subtopologies.some(({ sourceTopicRegex }) => sourceTopicRegex.length > 0);
-  return hasPatterns === true ? "Regular expressions for source topics are not supported yet." : null;
 }
 
 function topicRefusal({ topology }: Request): string | null {
@@ -109,6 +103,7 @@ function heartbeatFrom(request: Request, call: Call): StreamsHeartbeatRequest | 
     groupId: request.groupId,
     memberId: request.memberId,
     memberEpoch: request.memberEpoch,
+    instanceId: request.instanceId,
     rackId: request.rackId,
     rebalanceTimeoutMs: request.rebalanceTimeoutMs,
     topology: request.topology,
@@ -116,10 +111,13 @@ function heartbeatFrom(request: Request, call: Call): StreamsHeartbeatRequest | 
     processId: request.processId,
     userEndpoint: request.userEndpoint,
     clientTags: clientTags === null ? null : new Map(clientTags.map(({ key, value }) => [key, value])),
+    taskOffsets: request.taskOffsets,
+    taskEndOffsets: request.taskEndOffsets,
     shutsDown: request.shutdownApplication,
     endpointEpoch: request.endpointInformationEpoch,
     clientId: call.clientId ?? "",
     clientHost: clientHostOf(call.caller.remoteAddress),
+    apiVersion: call.version,
     ...creationPermission(call),
     createTopics: topicCreatorFor(call),
   };

@@ -1,16 +1,27 @@
 import { assert } from "../../../../core/base/assert.ts";
 import { MemberHeap } from "../consumer/member_heap.ts";
 import { hasPartition } from "../consumer/partitions.ts";
-import { byKind } from "./tasks.ts";
-import type { TasksByKind } from "./tasks.ts";
+import type { TaskOffset } from "./task_offsets.ts";
+import { byKind, bySubtopology } from "./tasks.ts";
+import type { OwnedTasks, Task, TasksByKind } from "./tasks.ts";
 
 /** A member as the assignor sees it. */
 export interface TaskMember {
   readonly memberId: string;
   /** Members of one process share a machine, so a second copy of a task's state there adds no redundancy. */
   readonly processId: string;
-  /** The member's previous target assignment. */
-  readonly tasks: TasksByKind;
+  /** The tasks that the member has now. */
+  readonly tasks: TasksByKind | OwnedTasks;
+  /** The state on the member's disk. After a restart it is all that shows which tasks the member had. */
+  readonly taskOffsets?: readonly TaskOffset[];
+}
+
+/** A member that has a copy of a task's state. */
+interface Copy {
+  readonly member: number;
+  /** False for state that is merely left on the member's disk. */
+  readonly isStandby: boolean;
+  readonly offset: number;
 }
 
 export interface SubtopologyTasks {
@@ -20,16 +31,11 @@ export interface SubtopologyTasks {
   readonly isStateful: boolean;
 }
 
-interface Task {
-  readonly subtopologyId: string;
-  readonly partition: number;
-}
-
 /**
  * Assigns an application's tasks to its members. It balances load first, then minimizes task movement.
  *
- *   active    1. previous active owner    2. previous standby owner    3. least loaded process
- *   standby   1. previous active owner    2. previous standby owner    3. least loaded process
+ *   active    1. previous active owner    2. a member with a copy of the state    3. least loaded process
+ *   standby   1. previous active owner    2. a member with a copy of the state    3. least loaded process
  *
  * Steps 1 and 2 never exceed a member's even share. A standby never goes to a process that has the task, so too few
  * processes means fewer standbys. Balance and stickiness match Kafka's "sticky" assignor.
@@ -87,7 +93,7 @@ class StickyAssignment {
   /** The members, total task count and tasks of each process. */
   readonly #processes: { members: number[]; load: number; tasks: Map<string, Set<number>> }[] = [];
   readonly #formerActive = new Map<string, Map<number, number>>();
-  readonly #formerStandbys = new Map<string, Map<number, number[]>>();
+  readonly #copies = new Map<string, Map<number, Copy[]>>();
   readonly #activeShare: Share;
   readonly #share: Share;
 
@@ -105,7 +111,7 @@ class StickyAssignment {
       (this.#processes[index] ??= { members: [], load: 0, tasks: new Map() }).members.push(member);
       return index;
     });
-    for (const [member, { tasks }] of this.#members.entries()) this.#remember(member, tasks);
+    for (const [index, member] of this.#members.entries()) this.#remember(index, member);
     let activeCount = 0;
     let count = 0;
     for (const { isStateful, taskCount } of subtopologies) {
@@ -116,14 +122,24 @@ class StickyAssignment {
     this.#share = new Share(count, members.length);
   }
 
-  #remember(member: number, { active, standby }: TasksByKind): void {
+  #remember(member: number, { taskOffsets = [], tasks: { active, standby } }: TaskMember): void {
     for (const [subtopologyId, partitions] of active) {
       const owners = entryOf(this.#formerActive, subtopologyId, () => new Map<number, number>());
-      for (const partition of partitions) owners.set(partition, member);
+      for (const partition of partitions.keys()) owners.set(partition, member);
+    }
+    const copiesOf = (subtopologyId: string, partition: number): Copy[] => {
+      const byPartitionNumber = entryOf(this.#copies, subtopologyId, () => new Map<number, Copy[]>());
+      return entryOf(byPartitionNumber, partition, () => []);
+    };
+    for (const { offset, partition, subtopologyId } of taskOffsets) {
+      const isStandby = standby.get(subtopologyId)?.has(partition) === true;
+      copiesOf(subtopologyId, partition).push({ member, isStandby, offset });
     }
     for (const [subtopologyId, partitions] of standby) {
-      const owners = entryOf(this.#formerStandbys, subtopologyId, () => new Map<number, number[]>());
-      for (const partition of partitions) entryOf(owners, partition, () => []).push(member);
+      for (const partition of partitions.keys()) {
+        const copies = copiesOf(subtopologyId, partition);
+        if (copies.at(-1)?.member !== member) copies.push({ member, isStandby: true, offset: 0 });
+      }
     }
   }
 
@@ -143,7 +159,7 @@ class StickyAssignment {
       return false;
     });
     const left = moved.filter((task) => {
-      const former = this.#leastLoaded(this.#formerStandbysOf(task));
+      const former = this.#leastLoaded(this.#membersWithCopy(task));
       if (former === null || !hasRoom(former)) return true;
       give(former, task);
       return false;
@@ -180,7 +196,7 @@ class StickyAssignment {
       this.#loads[member]! < this.#share.size && !this.#isInProcessOf(member, task);
     const active = this.#formerActive.get(task.subtopologyId)?.get(task.partition);
     if (active !== undefined && isPossible(active)) return active;
-    return this.#leastLoaded(this.#formerStandbysOf(task).filter(isPossible));
+    return this.#leastLoaded(this.#membersWithCopy(task).filter(isPossible));
   }
 
   #giveStandby(member: number, task: Task): void {
@@ -202,8 +218,11 @@ class StickyAssignment {
     );
   }
 
-  #formerStandbysOf({ partition, subtopologyId }: Task): readonly number[] {
-    return this.#formerStandbys.get(subtopologyId)?.get(partition) ?? [];
+  /** Standbys come first, then the highest offsets. The order decides between equally loaded members. */
+  #membersWithCopy({ partition, subtopologyId }: Task): readonly number[] {
+    return (this.#copies.get(subtopologyId)?.get(partition) ?? [])
+      .toSorted((one, other) => Number(other.isStandby) - Number(one.isStandby) || other.offset - one.offset)
+      .map(({ member }) => member);
   }
 
   #isInProcessOf(member: number, { partition, subtopologyId }: Task): boolean {
@@ -268,11 +287,6 @@ function entryOf<Key, Value>(map: Map<Key, Value>, key: Key, make: () => Value):
   let value = map.get(key);
   if (value === undefined) map.set(key, (value = make()));
   return value;
-}
-
-function bySubtopology(one: Task, other: Task): number {
-  if (one.subtopologyId !== other.subtopologyId) return one.subtopologyId < other.subtopologyId ? -1 : 1;
-  return one.partition - other.partition;
 }
 
 function byPartition(one: Task, other: Task): number {

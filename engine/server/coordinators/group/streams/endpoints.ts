@@ -26,7 +26,10 @@ export function endpointPartitions(
   for (const { assigned, userEndpoint } of members) {
     if (userEndpoint === null) continue;
     const activePartitions = partitionsRead(assigned.active, configured, topics);
-    const standbyPartitions = partitionsRead(assigned.standby, configured, topics);
+    // A client runs a warm-up task as a standby.
+    const standbyPartitions = [assigned.standby, assigned.warmup].flatMap((tasks) =>
+      partitionsRead(tasks, configured, topics),
+    );
     found.push({ userEndpoint, activePartitions, standbyPartitions });
   }
   return found;
@@ -40,11 +43,11 @@ function partitionsRead(
   return [...tasks].flatMap(([subtopologyId, epochs]) => {
     const subtopology = subtopologies.get(subtopologyId);
     const inputs = subtopology === undefined ? [] : inputsOf(subtopology);
-    return inputs.map((topic) => {
+    return inputs.flatMap((topic) => {
       // The largest input determines the task count, so a smaller input has no partition for some tasks.
       const count = topics.topic(topic)?.partitions.length ?? 0;
       const partitions = [...epochs.keys()].filter((partition) => partition < count).sort((a, b) => a - b);
-      return { topic, partitions };
+      return partitions.length === 0 ? [] : [{ topic, partitions }];
     });
   });
 }

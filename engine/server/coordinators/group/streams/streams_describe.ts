@@ -1,8 +1,10 @@
+import { STICKY_ASSIGNOR } from "../../../../core/config/assignor_names.ts";
 import type { Topics } from "../consumer/topics.ts";
 import { configuredTopology } from "./configure.ts";
 import type { StreamsGroup } from "./streams_group.ts";
 import type { StreamsMember } from "./streams_member.ts";
 import { keyValues } from "./streams_records.ts";
+import type { TaskOffsets } from "./task_offsets.ts";
 import { listTasks } from "./tasks.ts";
 import type { OwnedTasks, TasksByKind } from "./tasks.ts";
 import type { Subtopology } from "./topology.ts";
@@ -10,15 +12,22 @@ import type { Subtopology } from "./topology.ts";
 export type StreamsDescription = ReturnType<typeof describeStreamsGroup>;
 
 /** Describes the group with the field names of the StreamsGroupDescribe response. */
-export function describeStreamsGroup(group: StreamsGroup, topics: Topics) {
+export function describeStreamsGroup(
+  group: StreamsGroup,
+  topics: Topics,
+  offsetsOf: (memberId: string) => TaskOffsets,
+) {
   const { epoch, groupId, members, stateName, targetEpoch } = group;
   return {
     groupId,
     groupState: stateName,
     groupEpoch: epoch,
     assignmentEpoch: targetEpoch,
+    assignorName: STICKY_ASSIGNOR,
     topology: describeTopology(group, topics),
-    members: [...members.values()].map((member) => describeMember(member, group.targetOf(member.memberId))),
+    members: [...members.values()].map((member) =>
+      describeMember(member, group.targetOf(member.memberId), offsetsOf(member.memberId)),
+    ),
   };
 }
 
@@ -46,7 +55,7 @@ function byName<Topic extends { readonly name: string }>(topics: readonly Topic[
   return [...topics].sort((one, other) => (one.name < other.name ? -1 : 1));
 }
 
-function describeMember(member: StreamsMember, target: TasksByKind) {
+function describeMember(member: StreamsMember, target: TasksByKind, offsets: TaskOffsets) {
   const { assigned, clientHost, clientId, epoch, instanceId, memberId, processId, rackId } = member;
   return {
     memberId,
@@ -59,8 +68,7 @@ function describeMember(member: StreamsMember, target: TasksByKind) {
     processId,
     userEndpoint: member.userEndpoint,
     clientTags: keyValues(member.clientTags),
-    taskOffsets: [],
-    taskEndOffsets: [],
+    ...offsets,
     assignment: describeTasks(assigned),
     targetAssignment: describeTasks(target),
     isClassic: false,

@@ -7,12 +7,14 @@ import { HeartbeatGroup } from "../heartbeat_group.ts";
 import { isReconciled, newStreamsMember } from "./streams_member.ts";
 import type { StreamsMember } from "./streams_member.ts";
 import { groupTombstones } from "./streams_records.ts";
+import type { DescriptionEpochs } from "./streams_records.ts";
 import { NO_TASKS, TASK_KINDS } from "./tasks.ts";
 import type { OwnedTasks, TaskKind, TasksByKind } from "./tasks.ts";
 import { inputsOf } from "./topology.ts";
 import type { Topology } from "./topology.ts";
 
 const NOT_VALIDATED = -1;
+const NO_DESCRIPTION: DescriptionEpochs = { storedDescriptionTopologyEpoch: -1, failedDescriptionTopologyEpoch: -1 };
 /** Members have epochs, so they must use an OffsetCommit version that supports STALE_MEMBER_EPOCH. */
 const COMMIT_VERSION_MIN = 9;
 
@@ -39,6 +41,9 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMember, TasksByKind> imp
   protected readonly emptyTarget: TasksByKind = NO_TASKS;
   /** The ids of the members that own each task in any role, by subtopology and partition. */
   readonly #owners = new Map<string, Map<number, Set<string>>>();
+  /** Member ids by instance id. */
+  readonly #staticMembers = new Map<string, string>();
+  #descriptionEpochs = NO_DESCRIPTION;
   #validatedTopologyEpoch = NOT_VALIDATED;
   #assignmentConfigs: ReadonlyMap<string, string> = new Map();
   #topology: Topology | null = null;
@@ -51,6 +56,10 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMember, TasksByKind> imp
 
   get assignmentConfigs(): ReadonlyMap<string, string> {
     return this.#assignmentConfigs;
+  }
+
+  get descriptionEpochs(): DescriptionEpochs {
+    return this.#descriptionEpochs;
   }
 
   get topology(): Topology | null {
@@ -67,6 +76,11 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMember, TasksByKind> imp
     return "Stable";
   }
 
+  staticMember(instanceId: string | null): StreamsMember | null {
+    const memberId = instanceId === null ? undefined : this.#staticMembers.get(instanceId);
+    return memberId === undefined ? null : this.member(memberId);
+  }
+
   /**
    * Whether the member may take the task. An active task must have no other active owner. No other thread of the
    * member's process may own the task in any role, because both would use the same state directory.
@@ -75,6 +89,8 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMember, TasksByKind> imp
     for (const ownerId of this.#owners.get(subtopologyId)?.get(partition) ?? []) {
       if (ownerId === member.memberId) continue;
       const owner = this.members.get(ownerId)!;
+      // A static member that returns under a new id is about to replace this owner.
+      if (owner.instanceId !== null && owner.instanceId === member.instanceId) continue;
       if (owner.processId === member.processId) return false;
       const isActive = [owner.assigned, owner.revoking].some(({ active }) =>
         hasPartition(active, subtopologyId, partition),
@@ -142,6 +158,8 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMember, TasksByKind> imp
   setMetadata(value: GroupRecordValue<"streamsGroup">): void {
     this.setEpoch(value.epoch, value.metadataHash);
     this.#validatedTopologyEpoch = value.validatedTopologyEpoch;
+    const { failedDescriptionTopologyEpoch, storedDescriptionTopologyEpoch } = value;
+    this.#descriptionEpochs = { storedDescriptionTopologyEpoch, failedDescriptionTopologyEpoch };
     const configs = value.lastAssignmentConfigs ?? [];
     this.#assignmentConfigs = new Map(configs.map(({ key, value: text }) => [key, text]));
   }
@@ -160,7 +178,8 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMember, TasksByKind> imp
     return { assigned, revoking, state };
   }
 
-  protected index({ assigned, memberId, revoking }: StreamsMember): void {
+  protected index({ assigned, instanceId, memberId, revoking }: StreamsMember): void {
+    if (instanceId !== null) this.#staticMembers.set(instanceId, memberId);
     for (const [subtopologyId, partition] of tasksIn(assigned, revoking)) {
       let owners = this.#owners.get(subtopologyId);
       if (owners === undefined) this.#owners.set(subtopologyId, (owners = new Map()));
@@ -170,7 +189,8 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMember, TasksByKind> imp
     }
   }
 
-  protected unindex({ assigned, memberId, revoking }: StreamsMember): void {
+  protected unindex({ assigned, instanceId, memberId, revoking }: StreamsMember): void {
+    if (instanceId !== null && this.#staticMembers.get(instanceId) === memberId) this.#staticMembers.delete(instanceId);
     for (const [subtopologyId, partition] of tasksIn(assigned, revoking)) {
       const owners = this.#owners.get(subtopologyId);
       const present = owners?.get(partition);

@@ -4,7 +4,7 @@ import type { MetadataImage } from "../../../../cluster/metadata/image.ts";
 import type { ImageDelta } from "../../../../cluster/metadata/image_delta.ts";
 import { ErrorCode } from "../../../../core/model/error_code.ts";
 import { ClassicGroup } from "../classic/classic_group.ts";
-import { JOIN_EPOCH, LEAVE_EPOCH } from "../consumer/member.ts";
+import { JOIN_EPOCH, LEAVE_EPOCH, STATIC_LEAVE_EPOCH } from "../consumer/member.ts";
 import { refuse } from "../consumer/plan.ts";
 import type { TimerKind } from "../consumer/plan.ts";
 import { Upkeep } from "../consumer/upkeep.ts";
@@ -18,15 +18,11 @@ import { endpointPartitions } from "./endpoints.ts";
 import type { EndpointPartitions } from "./endpoints.ts";
 import { InternalTopics } from "./internal_topics.ts";
 import type { CreateTopics } from "./internal_topics.ts";
+import { planStaticLeave } from "./static_members.ts";
 import { describeStreamsGroup } from "./streams_describe.ts";
 import type { StreamsDescription } from "./streams_describe.ts";
 import { StreamsGroup } from "./streams_group.ts";
-import {
-  checkStreamsHeartbeat,
-  planStreamsHeartbeat,
-  planStreamsRemoval,
-  unknownStreamsMember,
-} from "./streams_heartbeat.ts";
+import { checkStreamsHeartbeat, knownSender, planStreamsHeartbeat, planStreamsRemoval } from "./streams_heartbeat.ts";
 import type { PlannedHeartbeat, StreamsHeartbeatRequest } from "./streams_heartbeat.ts";
 import { MemberState } from "./streams_member.ts";
 import type { StreamsMember } from "./streams_member.ts";
@@ -34,6 +30,8 @@ import { applyStreamsRecord } from "./streams_replay.ts";
 import { streamsRulesOf } from "./streams_rules.ts";
 import type { StreamsRules } from "./streams_rules.ts";
 import { planStreamsTarget } from "./streams_target.ts";
+import { NO_TASK_OFFSETS, updatedTaskOffsets } from "./task_offsets.ts";
+import type { TaskOffsets } from "./task_offsets.ts";
 import type { OwnedTasks } from "./tasks.ts";
 import { topicsOf } from "./topology.ts";
 import { topicChangesOf } from "../topic_changes.ts";
@@ -42,6 +40,8 @@ export interface StreamsHeartbeatResult {
   readonly memberId: string;
   readonly memberEpoch: number;
   readonly heartbeatIntervalMs: number;
+  readonly taskOffsetIntervalMs: number;
+  readonly acceptableRecoveryLag: number;
   readonly statuses: readonly HeartbeatStatus[];
   /** Null if the assignment is unchanged since the last response. */
   readonly tasks: OwnedTasks | null;
@@ -60,6 +60,8 @@ class StreamsTransient implements TransientState {
   /** The member that requested application shutdown. */
   shutDownBy: string | null = null;
   endpointEpoch = 0;
+  /** By member id. */
+  readonly taskOffsets = new Map<string, TaskOffsets>();
 
   constructor(upkeep: Upkeep) {
     this.upkeep = upkeep;
@@ -122,7 +124,7 @@ export class StreamsGroups {
   }
 
   describe(groupId: string): StreamsDescription {
-    return describeStreamsGroup(this.get(groupId), this.#context.image());
+    return describeStreamsGroup(this.get(groupId), this.#context.image(), (id) => this.#offsetsOf(groupId, id));
   }
 
   // Members
@@ -131,15 +133,17 @@ export class StreamsGroups {
   async heartbeat(request: StreamsHeartbeatRequest): Promise<StreamsHeartbeatResult> {
     checkStreamsHeartbeat(request);
     const { groupId, memberEpoch, memberId } = request;
-    if (memberEpoch === LEAVE_EPOCH) return this.#leave(request);
+    if (memberEpoch === LEAVE_EPOCH || memberEpoch === STATIC_LEAVE_EPOCH) return this.#leave(request);
     const { group, records } = this.#groupFor(groupId, memberEpoch === JOIN_EPOCH);
     const rules = this.#rulesOf(groupId);
     const transient = this.#host.transients.get(groupId);
     const begins = group.isEmpty && rules.initialDelayMs > 0;
+    const offsets = updatedTaskOffsets(this.#offsetsOf(groupId, memberId), request);
     const plan = planStreamsHeartbeat(group, request, {
       nowMs: this.#context.clock.wallMs(),
       topics: this.#context.image(),
       rules,
+      offsetsOf: (id) => (id === memberId ? offsets : this.#offsetsOf(groupId, id)),
       configured: transient?.configured ?? null,
       isDelayed: begins || (transient !== undefined && transient.cancelDelay !== null),
     });
@@ -148,7 +152,9 @@ export class StreamsGroups {
       await written;
       return refuse(ErrorCode.NOT_COORDINATOR, "The groups of this partition have moved elsewhere.");
     }
-    const { upkeep } = this.#host.transientOf(groupId);
+    const { taskOffsets, upkeep } = this.#host.transientOf(groupId);
+    // A refused write leaves no member whose tombstone would remove the entry.
+    if (this.get(groupId).member(memberId) !== null) taskOffsets.set(memberId, offsets);
     upkeep.startSession(memberId, rules.sessionTimeoutMs);
     for (const timer of plan.timers) upkeep.apply(timer);
     if (begins) this.#delay(groupId, rules.initialDelayMs);
@@ -161,13 +167,13 @@ export class StreamsGroups {
   #buildResponse(
     groupId: string,
     request: StreamsHeartbeatRequest,
-    { configured, member, statuses, tasks }: PlannedHeartbeat,
-    { heartbeatIntervalMs }: StreamsRules,
+    { configured, isEndpointChanged, member, statuses, tasks }: PlannedHeartbeat,
+    { acceptableRecoveryLag, heartbeatIntervalMs, taskOffsetIntervalMs }: StreamsRules,
   ): StreamsHeartbeatResult {
     const transient = this.#host.transientOf(groupId);
     transient.configured = configured;
     if (request.shutsDown) this.#shutDown(groupId, member.memberId);
-    if (tasks !== null && member.userEndpoint !== null) transient.endpointEpoch++;
+    if (isEndpointChanged || (tasks !== null && member.userEndpoint !== null)) transient.endpointEpoch++;
     const knowsEndpoints = request.endpointEpoch === transient.endpointEpoch;
     const { members } = this.get(groupId);
     const endpoints = knowsEndpoints ? null : endpointPartitions(members.values(), configured, this.#context.image());
@@ -176,6 +182,8 @@ export class StreamsGroups {
       memberId: member.memberId,
       memberEpoch: member.epoch,
       heartbeatIntervalMs,
+      taskOffsetIntervalMs,
+      acceptableRecoveryLag,
       statuses: [...reportedStatuses, ...shutdownStatus(transient)],
       tasks,
       endpointEpoch: transient.endpointEpoch,
@@ -203,15 +211,19 @@ export class StreamsGroups {
     }));
   }
 
-  async #leave({ groupId, memberId, shutsDown }: StreamsHeartbeatRequest): Promise<StreamsHeartbeatResult> {
+  async #leave(request: StreamsHeartbeatRequest): Promise<StreamsHeartbeatResult> {
+    const { groupId, instanceId, memberEpoch, memberId, shutsDown } = request;
     const group = this.get(groupId);
-    const member = group.member(memberId) ?? unknownStreamsMember(group, memberId);
+    const member = knownSender(group, instanceId, memberId);
     if (shutsDown) this.#shutDown(groupId, memberId);
-    await this.#remove(group, [member]);
+    if (memberEpoch === STATIC_LEAVE_EPOCH) await this.#host.write(planStaticLeave(group, member));
+    else await this.#remove(group, [member]);
     return {
       memberId,
-      memberEpoch: LEAVE_EPOCH,
+      memberEpoch,
       heartbeatIntervalMs: 0,
+      taskOffsetIntervalMs: 0,
+      acceptableRecoveryLag: -1,
       statuses: [],
       tasks: null,
       endpointEpoch: 0,
@@ -253,7 +265,8 @@ export class StreamsGroups {
       if (group === null || group.isEmpty || group.topology === null) return;
       const records: StateRecord[] = [];
       const configured = configuredTopology(group.topology, this.#context.image());
-      const context = { nowMs: this.#context.clock.wallMs(), rules: this.#rulesOf(groupId) };
+      const offsetsOf = (memberId: string): TaskOffsets => this.#offsetsOf(groupId, memberId);
+      const context = { nowMs: this.#context.clock.wallMs(), rules: this.#rulesOf(groupId), offsetsOf };
       planStreamsTarget(group, group.members, group.epoch, configured, context, records);
       this.#host.inBackground(groupId, this.#host.write(records));
     });
@@ -268,6 +281,7 @@ export class StreamsGroups {
     applyStreamsRecord(group, record);
     const transient = this.#host.transients.get(group.groupId);
     if (transient !== undefined && group.isEmpty) transient.shutDownBy = null;
+    if (member !== null && record.value === null) transient?.taskOffsets.delete(member.memberId);
   }
 
   loaded(): void {
@@ -320,6 +334,10 @@ export class StreamsGroups {
       const transient = this.#host.transients.get(groupId);
       if (transient !== undefined) transient.configured = null;
     }
+  }
+
+  #offsetsOf(groupId: string, memberId: string): TaskOffsets {
+    return this.#host.transients.get(groupId)?.taskOffsets.get(memberId) ?? NO_TASK_OFFSETS;
   }
 
   #rulesOf(groupId: string): StreamsRules {

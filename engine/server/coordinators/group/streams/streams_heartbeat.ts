@@ -1,6 +1,7 @@
 import type { StateRecord } from "../../runtime/state_machine.ts";
 import { ErrorCode } from "../../../../core/model/error_code.ts";
-import { JOIN_EPOCH, LEAVE_EPOCH } from "../consumer/member.ts";
+import { NEVER_ASSIGNED } from "../interval.ts";
+import { JOIN_EPOCH, STATIC_LEAVE_EPOCH } from "../consumer/member.ts";
 import { hashNumber, metadataHash } from "../consumer/metadata_hash.ts";
 import type { Plan, TimerChange } from "../consumer/plan.ts";
 import { refuse } from "../consumer/plan.ts";
@@ -8,6 +9,7 @@ import type { Topics } from "../consumer/topics.ts";
 import type { CreateTopics } from "./internal_topics.ts";
 import { Status, configuredTopology } from "./configure.ts";
 import type { ConfiguredTopology, HeartbeatStatus } from "./configure.ts";
+import { planReplacement, staticSender } from "./static_members.ts";
 import type { StreamsGroup } from "./streams_group.ts";
 import {
   MemberState,
@@ -15,26 +17,37 @@ import {
   newStreamsMember,
   sameAssignment,
   sameDescription,
+  sameEndpoint,
+  samePlacement,
   sameTexts,
 } from "./streams_member.ts";
 import type { StreamsMember, UserEndpoint } from "./streams_member.ts";
 import { reconcileTasks } from "./streams_reconcile.ts";
-import { currentRecord, groupEpochRecord, memberRecord, memberTombstones, topologyRecord } from "./streams_records.ts";
+import {
+  currentRecord,
+  groupEpochRecord,
+  memberRecord,
+  memberTombstones,
+  targetEpochRecord,
+  topologyRecord,
+} from "./streams_records.ts";
 import { assignmentConfigsOf } from "./streams_rules.ts";
 import type { StreamsRules } from "./streams_rules.ts";
-import type { MemberTarget } from "./streams_target.ts";
+import type { MemberTarget, TargetContext } from "./streams_target.ts";
 import { planStreamsTarget } from "./streams_target.ts";
-import { NO_TASKS, TASK_KINDS, isReported, ownsAll, sameOwnedTasks } from "./tasks.ts";
+import type { ReportedOffsets } from "./task_offsets.ts";
+import { NO_TASKS, TASK_KINDS, byKind, isReported, ownsAll, sameOwnedTasks } from "./tasks.ts";
 import type { OwnedTasks, ReportedTasks } from "./tasks.ts";
 import { checkTopology, sameTopology, topicsOf } from "./topology.ts";
 import type { Topology } from "./topology.ts";
 
 /** Null means unchanged. */
-export interface StreamsHeartbeatRequest {
+export interface StreamsHeartbeatRequest extends ReportedOffsets {
   readonly groupId: string;
   readonly memberId: string;
-  /** 0 joins, -1 leaves. */
+  /** 0 joins, -1 leaves, and with -2 a static member leaves temporarily. */
   readonly memberEpoch: number;
+  readonly instanceId: string | null;
   readonly rackId: string | null;
   /** -1: unchanged. */
   readonly rebalanceTimeoutMs: number;
@@ -50,17 +63,15 @@ export interface StreamsHeartbeatRequest {
   readonly clientId: string;
   /** Uses Kafka's address format: "/127.0.0.1". */
   readonly clientHost: string;
+  readonly apiVersion: number;
   /** Whether the client has permission to create an internal topic. If absent, creation is always allowed. */
   readonly mayCreate?: (topic: string) => boolean;
   /** Creates internal topics on behalf of the member's client. If absent, this node creates them as itself. */
   readonly createTopics?: CreateTopics;
 }
 
-export interface StreamsPlanContext {
-  /** Wall clock. */
-  readonly nowMs: number;
+export interface StreamsPlanContext extends TargetContext {
   readonly topics: Topics;
-  readonly rules: StreamsRules;
   /** The cached result, or null if topics may have changed since it was computed. */
   readonly configured: ConfiguredTopology | null;
   /** The group is new, and waits for more members before its first assignment. */
@@ -74,16 +85,23 @@ export interface PlannedHeartbeat {
   readonly tasks: OwnedTasks | null;
   readonly statuses: readonly HeartbeatStatus[];
   readonly configured: ConfiguredTopology;
+  readonly isEndpointChanged: boolean;
 }
+
+/** Clients of version 0 fail on a status that they do not know. */
+const MISSING_TAGS_SINCE_VERSION = 1;
+const NOTHING_REPORTED: ReportedTasks = byKind(() => []);
 
 /** Rejects requests that are invalid regardless of group state. */
 export function checkStreamsHeartbeat(request: StreamsHeartbeatRequest): void {
-  const { groupId, memberEpoch, memberId, rackId, rebalanceTimeoutMs, reported, topology } = request;
+  const { groupId, instanceId, memberEpoch, memberId, rackId, rebalanceTimeoutMs, reported, topology } = request;
   const invalid = (message: string): never => refuse(ErrorCode.INVALID_REQUEST, message);
   if (memberId.trim() === "") invalid("MemberId can't be empty.");
   if (groupId.trim() === "") invalid("GroupId can't be empty.");
+  if (instanceId?.trim() === "") invalid("InstanceId can't be empty.");
   if (rackId?.trim() === "") invalid("RackId can't be empty.");
-  if (memberEpoch < LEAVE_EPOCH) invalid(`MemberEpoch ${memberEpoch} is invalid.`);
+  if (memberEpoch === STATIC_LEAVE_EPOCH && instanceId === null) invalid("InstanceId can't be null.");
+  if (memberEpoch < STATIC_LEAVE_EPOCH) invalid(`MemberEpoch ${memberEpoch} is invalid.`);
   if (memberEpoch !== JOIN_EPOCH) {
     if (topology !== null) invalid("Topology can only be provided when (re-)joining.");
     return;
@@ -102,7 +120,8 @@ export function checkStreamsHeartbeat(request: StreamsHeartbeatRequest): void {
  *   1. The member's metadata is rewritten if it changed.
  *   2. The first member supplies the topology; all others must run the same one.
  *   3. The topology is validated against the existing topics.
- *   4. The group epoch increases if any of these or the assignment configs changed.
+ *   4. The group epoch increases if any of these or the assignment configs changed. Of a static member, only
+ *      what an assignor may depend on counts, so that its restart moves no tasks.
  *   5. A target assignment is computed if the epoch is ahead of it, unless assignment is delayed.
  *   6. The member takes a step towards its target.
  */
@@ -114,24 +133,35 @@ export function planStreamsHeartbeat(
   const { groupId } = group;
   const records: StateRecord[] = [];
   const statuses: HeartbeatStatus[] = [];
-  const member = findSender(group, request, context.rules.membersMax);
+  const replaced = request.memberEpoch === JOIN_EPOCH ? group.staticMember(request.instanceId) : null;
+  const member =
+    replaced === null
+      ? findSender(group, request, context.rules.membersMax)
+      : planReplacement(group, replaced, request, records);
   const updated = described(member, request);
-  const isChanged = group.member(member.memberId) === null || !sameDescription(member, updated);
-  if (isChanged) records.push(memberRecord(groupId, updated)); // 1
+  const isNew = replaced === null && group.member(member.memberId) === null;
+  if (isNew || !sameDescription(member, updated)) records.push(memberRecord(groupId, updated)); // 1
+  const isAlike = updated.instanceId === null ? sameDescription(member, updated) : samePlacement(member, updated);
+  // A member that joins with another one's instance id gives up its own target.
+  const isMerged = replaced !== null && (group.member(member.memberId) ?? replaced) !== replaced;
+  const isChanged = isNew || isMerged || !isAlike;
   const topology = planTopology(group, request.topology, records); // 2
   if (updated.topologyEpoch < topology.epoch) statuses.push(staleTopology(updated, topology));
   const configured = context.configured ?? configuredTopology(topology, context.topics); // 3
   if (configured.problem === null) checkReported(configured, request.reported);
   const epoch = planEpoch(group, isChanged, topology, configured, context, records); // 4
   const target = planTarget(group, updated, epoch, configured, context, records, statuses); // 5
-  const { settled, timers } = planStep(group, updated, target, request.reported, records); // 6
+  const reported = replaced === null ? request.reported : NOTHING_REPORTED;
+  const { settled, timers } = planStep(group, updated, target, reported, records); // 6
   if (configured.problem !== null) statuses.push(configured.problem);
+  if (request.apiVersion >= MISSING_TAGS_SINCE_VERSION) statuses.push(...missingTags(updated, context.rules));
   // A member whose reported tasks differ from its assignment missed the last response. Kafka does not resend them.
   const isBehind = request.reported !== null && !isReported(settled.assigned, request.reported);
   const sendsTasks =
     request.memberEpoch === JOIN_EPOCH || isBehind || !sameOwnedTasks(member.assigned, settled.assigned);
-  const response = { member: settled, tasks: sendsTasks ? settled.assigned : null, statuses, configured };
-  return { records, timers, answer: response };
+  const tasks = sendsTasks ? settled.assigned : null;
+  const isEndpointChanged = !sameEndpoint(member.userEndpoint, updated.userEndpoint);
+  return { records, timers, answer: { member: settled, tasks, statuses, configured, isEndpointChanged } };
 }
 
 /** Removes the members, which releases their tasks, and bumps the group epoch once. */
@@ -140,7 +170,7 @@ export function planStreamsRemoval(
   members: readonly StreamsMember[],
   topics: Topics,
 ): StateRecord[] {
-  const { assignmentConfigs, epoch, groupId, topology, validatedTopologyEpoch } = group;
+  const { assignmentConfigs, descriptionEpochs, epoch, groupId, topology, validatedTopologyEpoch } = group;
   return [
     ...members.flatMap(({ memberId }) => memberTombstones({ groupId, memberId })),
     groupEpochRecord(groupId, {
@@ -148,33 +178,35 @@ export function planStreamsRemoval(
       metadataHash: metadataHash(topology === null ? [] : topicsOf(topology), topics),
       validatedTopologyEpoch,
       assignmentConfigs,
+      descriptionEpochs,
     }),
+    ...(members.length === group.memberCount ? [targetEpochRecord(groupId, epoch + 1, NEVER_ASSIGNED)] : []),
   ];
 }
 
 /**
  *   a  a new member, and the group is full        GROUP_MAX_SIZE_REACHED
  *   b  epoch 0                                    joins or rejoins
- *   c  an unknown member with a later epoch       UNKNOWN_MEMBER_ID
+ *   c  an unknown member with a later epoch       UNKNOWN_MEMBER_ID, or FENCED_INSTANCE_ID
  *   d  the current epoch                          accepted
  *   e  the previous epoch, only assigned tasks    accepted: the member missed the last response
  *   f  any other epoch                            FENCED_MEMBER_EPOCH
  */
 function findSender(
   group: StreamsGroup,
-  { memberEpoch, memberId, reported }: StreamsHeartbeatRequest,
+  { instanceId, memberEpoch, memberId, reported }: StreamsHeartbeatRequest,
   membersMax: number,
 ): StreamsMember {
-  const member = group.member(memberId);
   if (memberEpoch === JOIN_EPOCH) {
-    if (member === null && group.members.size >= membersMax) {
+    const known = group.member(memberId);
+    if (known === null && group.members.size >= membersMax) {
       // a
       const message = `The streams group has reached its maximum capacity of ${membersMax} members.`;
       refuse(ErrorCode.GROUP_MAX_SIZE_REACHED, message);
     }
-    return member ?? newStreamsMember(memberId); // b
+    return known ?? newStreamsMember(memberId); // b
   }
-  if (member === null) return unknownStreamsMember(group, memberId); // c
+  const member = knownSender(group, instanceId, memberId); // c
   if (memberEpoch === member.epoch) return member; // d
   const isOneBehind = memberEpoch < member.epoch && memberEpoch === member.previousEpoch;
   if (isOneBehind && reported !== null && ownsAll(member.assigned, reported)) return member; // e
@@ -187,21 +219,25 @@ function findSender(
   );
 }
 
-export function unknownStreamsMember(group: StreamsGroup, memberId: string): never {
-  return refuse(ErrorCode.UNKNOWN_MEMBER_ID, `Member ${memberId} is not a member of group ${group.groupId}.`);
+/** Throws UNKNOWN_MEMBER_ID or FENCED_INSTANCE_ID. */
+export function knownSender(group: StreamsGroup, instanceId: string | null, memberId: string): StreamsMember {
+  if (instanceId !== null) return staticSender(group, instanceId, memberId);
+  const member = group.member(memberId);
+  return member ?? refuse(ErrorCode.UNKNOWN_MEMBER_ID, `Member ${memberId} is not a member of group ${group.groupId}.`);
 }
 
 function described(member: StreamsMember, request: StreamsHeartbeatRequest): StreamsMember {
   const { clientHost, clientId, rebalanceTimeoutMs } = request;
   return {
     ...member,
+    instanceId: request.instanceId ?? member.instanceId,
     rackId: request.rackId ?? member.rackId,
     clientId,
     clientHost,
     rebalanceTimeoutMs: rebalanceTimeoutMs === -1 ? member.rebalanceTimeoutMs : rebalanceTimeoutMs,
     topologyEpoch: request.topology?.epoch ?? member.topologyEpoch,
     processId: request.processId ?? member.processId,
-    userEndpoint: request.userEndpoint ?? member.userEndpoint,
+    userEndpoint: request.userEndpoint ?? (request.memberEpoch === JOIN_EPOCH ? null : member.userEndpoint),
     clientTags: request.clientTags ?? member.clientTags,
   };
 }
@@ -229,6 +265,13 @@ function planTopology(group: StreamsGroup, requested: Topology | null, records: 
 function staleTopology({ topologyEpoch }: StreamsMember, { epoch }: Topology): HeartbeatStatus {
   const statusDetail = `The member's topology has epoch ${topologyEpoch}, that of the group ${epoch}.`;
   return { statusCode: Status.STALE_TOPOLOGY, statusDetail };
+}
+
+function missingTags({ clientTags }: StreamsMember, { rackAwareTags }: StreamsRules): HeartbeatStatus[] {
+  const settings = rackAwareTags.filter((tag) => !clientTags.has(tag)).map((tag) => `client.tag.${tag}`);
+  if (settings.length === 0) return [];
+  const statusDetail = `The group's rack-aware assignment needs these client configs: ${settings.join(", ")}.`;
+  return [{ statusCode: Status.MISSING_CLIENT_TAGS, statusDetail }];
 }
 
 function checkReported({ subtopologies }: ConfiguredTopology, reported: ReportedTasks | null): void {
@@ -262,7 +305,8 @@ function planEpoch(
   const hash = metadataHash(topicsOf(topology), topics);
   if (!mustBump && hashNumber(hash) === group.metadataHash) return group.epoch;
   const epoch = group.epoch + 1;
-  const value = { epoch, metadataHash: hash, validatedTopologyEpoch, assignmentConfigs };
+  const { descriptionEpochs } = group;
+  const value = { epoch, metadataHash: hash, validatedTopologyEpoch, assignmentConfigs, descriptionEpochs };
   records.push(groupEpochRecord(group.groupId, value));
   return epoch;
 }
@@ -284,9 +328,13 @@ function planTarget(
     delayed("initial rebalance delay");
     return { epoch: group.targetEpoch, tasks: NO_TASKS };
   }
-  const present: MemberTarget = { epoch: group.targetEpoch, tasks: group.targetOf(updated.memberId) };
+  // The group does not show yet that a static member has a new id.
+  const formerId = group.staticMember(updated.instanceId)?.memberId ?? updated.memberId;
+  const present: MemberTarget = { epoch: group.targetEpoch, tasks: group.targetOf(formerId) };
   if (present.epoch >= epoch) return present;
-  const members = new Map(group.members).set(updated.memberId, updated);
+  const members = new Map(group.members);
+  members.delete(formerId);
+  members.set(updated.memberId, updated);
   const targets = planStreamsTarget(group, members, epoch, configured, context, records);
   if (targets !== null) return { epoch, tasks: targets.get(updated.memberId)! };
   delayed("assignment interval");

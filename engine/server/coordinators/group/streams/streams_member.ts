@@ -71,16 +71,26 @@ export function isReconciled(member: StreamsMember, targetEpoch: number): boolea
 export function sameDescription(one: StreamsMemberDescription, other: StreamsMemberDescription): boolean {
   return (
     one.instanceId === other.instanceId &&
-    one.rackId === other.rackId &&
     one.clientId === other.clientId &&
     one.clientHost === other.clientHost &&
     one.rebalanceTimeoutMs === other.rebalanceTimeoutMs &&
+    sameEndpoint(one.userEndpoint, other.userEndpoint) &&
+    samePlacement(one, other)
+  );
+}
+
+/** Whether both are alike in everything that an assignor may depend on. */
+export function samePlacement(one: StreamsMemberDescription, other: StreamsMemberDescription): boolean {
+  return (
+    one.rackId === other.rackId &&
     one.topologyEpoch === other.topologyEpoch &&
     one.processId === other.processId &&
-    one.userEndpoint?.host === other.userEndpoint?.host &&
-    one.userEndpoint?.port === other.userEndpoint?.port &&
     sameTexts(one.clientTags, other.clientTags)
   );
+}
+
+export function sameEndpoint(one: UserEndpoint | null, other: UserEndpoint | null): boolean {
+  return one?.host === other?.host && one?.port === other?.port;
 }
 
 /** Whether both have the same epochs, state and tasks. */

@@ -83,35 +83,59 @@ function advance(member: StreamsMember, epoch: number, goal: TaskGoal): StreamsM
   };
 }
 
+/** For each role, the roles from which a task changes to it without waiting for the member's revocations. */
+const CONVERTED_FROM: Readonly<Record<TaskKind, readonly TaskKind[]>> = {
+  active: [],
+  standby: ["active", "warmup"],
+  warmup: ["standby"],
+};
+
 interface Division {
-  /** Owned, and in the target. */
+  /** What the member has while it revokes the surplus. */
   readonly kept: MutableOwned<string>;
-  /** Owned, and not in the target. */
+  /** What it must revoke. */
   readonly surplus: MutableOwned<string>;
-  /** The kept tasks plus the free tasks of the target. */
+  /** What it has afterwards, which includes the free tasks of the target. */
   readonly settled: MutableOwned<string>;
   /** Another member still owns a task of the target. */
   readonly hasUnreleased: boolean;
 }
 
+/**
+ * A task that the member owns in another role changes its role within one response, so that the client reuses the
+ * open state store instead of closing it:
+ *
+ *   active to standby      the standby is assigned in the step that revokes the active task
+ *   standby or warm-up     to active: it stays until the active task is assigned, and is never revoked
+ *   standby and warm-up    swap at once, because a client runs both alike
+ */
 function divide(member: StreamsMember, kind: TaskKind, goal: TaskGoal): Division {
   const division = { kept: new Map(), surplus: new Map(), settled: new Map(), hasUnreleased: false };
-  const owned = member.assigned[kind];
-  const target = goal.target[kind];
-  for (const [subtopologyId, epochs] of owned) {
+  for (const [subtopologyId, epochs] of member.assigned[kind]) {
     for (const [partition, since] of epochs) {
-      const stays = hasPartition(target, subtopologyId, partition);
-      addOwned(stays ? division.kept : division.surplus, subtopologyId, partition, since);
-      if (stays) addOwned(division.settled, subtopologyId, partition, since);
+      const role = TASK_KINDS.find((other) => hasPartition(goal.target[other], subtopologyId, partition));
+      const add = (tasks: MutableOwned<string>): void => addOwned(tasks, subtopologyId, partition, since);
+      if (hasPartition(goal.target[kind], subtopologyId, partition)) {
+        add(division.kept);
+        add(division.settled);
+      } else if (kind === "active" || role === undefined) add(division.surplus);
+      else if (role === "active") {
+        add(division.kept);
+        if (!goal.isFree(role, subtopologyId, partition)) add(division.settled);
+      } else if (!goal.isFree(role, subtopologyId, partition)) add(division.surplus);
     }
   }
   const since = kind === "active" ? goal.targetEpoch : 0;
-  for (const [subtopologyId, partitions] of target) {
+  for (const [subtopologyId, partitions] of goal.target[kind]) {
     for (const partition of partitions) {
-      if (hasPartition(owned, subtopologyId, partition)) continue;
-      if (goal.isFree(kind, subtopologyId, partition)) {
-        addOwned(division.settled, subtopologyId, partition, since);
-      } else division.hasUnreleased = true;
+      const isOwnedAs = (role: TaskKind): boolean => hasPartition(member.assigned[role], subtopologyId, partition);
+      if (isOwnedAs(kind)) continue;
+      if (!goal.isFree(kind, subtopologyId, partition)) {
+        division.hasUnreleased = true;
+        continue;
+      }
+      addOwned(division.settled, subtopologyId, partition, since);
+      if (CONVERTED_FROM[kind].some(isOwnedAs)) addOwned(division.kept, subtopologyId, partition, since);
     }
   }
   return division;

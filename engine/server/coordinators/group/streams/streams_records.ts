@@ -20,6 +20,13 @@ export interface GroupEpoch {
   readonly validatedTopologyEpoch: number;
   /** The assignor's configs. A change triggers a new assignment. */
   readonly assignmentConfigs: ReadonlyMap<string, string>;
+  readonly descriptionEpochs: DescriptionEpochs;
+}
+
+/** The state of Kafka's topology description plugin (KIP-1331). It is only preserved, for a Kafka that takes over. */
+export interface DescriptionEpochs {
+  readonly storedDescriptionTopologyEpoch: number;
+  readonly failedDescriptionTopologyEpoch: number;
 }
 
 /** The hash follows the record version and the epoch. */
@@ -31,6 +38,7 @@ export function groupEpochRecord(groupId: string, group: GroupEpoch): StateRecor
     metadataHash: 0,
     validatedTopologyEpoch: group.validatedTopologyEpoch,
     lastAssignmentConfigs: keyValues(group.assignmentConfigs),
+    ...group.descriptionEpochs,
   });
   // The hash uses all 64 bits, which a JavaScript number cannot represent.
   const { buffer, byteLength, byteOffset } = record.value!;

@@ -11,6 +11,10 @@ export interface StreamsRules {
   /** How long a new or empty group waits for more members before it assigns tasks. */
   readonly initialDelayMs: number;
   readonly standbyReplicas: number;
+  /** The client tags that every member should have. */
+  readonly rackAwareTags: readonly string[];
+  readonly taskOffsetIntervalMs: number;
+  readonly acceptableRecoveryLag: number;
 }
 
 export function streamsRulesOf(config: BrokerConfig, image: MetadataImage, groupId: string): StreamsRules {
@@ -22,10 +26,16 @@ export function streamsRulesOf(config: BrokerConfig, image: MetadataImage, group
     assignmentIntervalMs: own.number("streams.assignment.interval.ms"),
     initialDelayMs: own.number("streams.initial.rebalance.delay.ms"),
     standbyReplicas: own.number("streams.num.standby.replicas"),
+    rackAwareTags: own.list("streams.rack.aware.assignment.tags"),
+    taskOffsetIntervalMs: own.number("streams.task.offset.interval.ms"),
+    acceptableRecoveryLag: own.number("streams.acceptable.recovery.lag"),
   };
 }
 
 /** Returns the assignor's configs under their stored names. A change triggers a new assignment. */
-export function assignmentConfigsOf({ standbyReplicas }: StreamsRules): ReadonlyMap<string, string> {
-  return new Map([["num.standby.replicas", String(standbyReplicas)]]);
+export function assignmentConfigsOf({ rackAwareTags, standbyReplicas }: StreamsRules): ReadonlyMap<string, string> {
+  const configs = new Map([["num.standby.replicas", String(standbyReplicas)]]);
+  // Kafka omits an empty list, so that groups from before 4.4 do not rebalance.
+  if (rackAwareTags.length > 0) configs.set("rack.aware.assignment.tags", rackAwareTags.join());
+  return configs;
 }

@@ -6,6 +6,7 @@ import type { StreamsGroup } from "./streams_group.ts";
 import type { StreamsMember } from "./streams_member.ts";
 import { targetEpochRecord, targetRecord } from "./streams_records.ts";
 import type { StreamsRules } from "./streams_rules.ts";
+import type { TaskOffsets } from "./task_offsets.ts";
 import { sameTasks } from "./tasks.ts";
 import type { TasksByKind } from "./tasks.ts";
 
@@ -13,6 +14,13 @@ import type { TasksByKind } from "./tasks.ts";
 export interface MemberTarget {
   readonly epoch: number;
   readonly tasks: TasksByKind;
+}
+
+export interface TargetContext {
+  /** Wall clock. */
+  readonly nowMs: number;
+  readonly rules: StreamsRules;
+  readonly offsetsOf: (memberId: string) => TaskOffsets;
 }
 
 /**
@@ -24,16 +32,17 @@ export function planStreamsTarget(
   members: ReadonlyMap<string, StreamsMember>,
   epoch: number,
   { problem, subtopologies }: ConfiguredTopology,
-  { nowMs, rules }: { readonly nowMs: number; readonly rules: StreamsRules },
+  { nowMs, offsetsOf, rules }: TargetContext,
   records: StateRecord[],
 ): ReadonlyMap<string, TasksByKind> | null {
   const { groupId, targetTimestampMs } = group;
   const isDue = isAssignmentDue(targetTimestampMs, rules.assignmentIntervalMs, nowMs);
   if (group.targetEpoch >= epoch || !isDue) return null;
-  const takers = [...members.values()].map(({ memberId, processId }) => ({
+  const takers = [...members.values()].map(({ assigned, memberId, processId }) => ({
     memberId,
     processId,
-    tasks: group.targetOf(memberId),
+    tasks: assigned,
+    taskOffsets: offsetsOf(memberId).taskOffsets,
   }));
   const tasks = problem === null ? [...subtopologies.values()] : [];
   const targets = assignSticky(
@@ -46,7 +55,8 @@ export function planStreamsTarget(
     rules.standbyReplicas,
   );
   for (const [memberId, target] of targets) {
-    const former = group.targets.get(memberId);
+    // The records that replace a static member have given it its predecessor's target.
+    const former = group.targets.get(group.staticMember(members.get(memberId)!.instanceId)?.memberId ?? memberId);
     if (former !== undefined && sameTasks(former, target)) continue;
     records.push(targetRecord({ groupId, memberId }, target));
   }

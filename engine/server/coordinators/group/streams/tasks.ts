@@ -15,6 +15,11 @@ export type TasksByKind = Readonly<Record<TaskKind, Tasks>>;
 /** Maps active tasks to the epoch in which they were assigned, and all other tasks to 0. */
 export type OwnedTasks = Readonly<Record<TaskKind, OwnedPartitions<string>>>;
 
+export interface Task {
+  readonly subtopologyId: string;
+  readonly partition: number;
+}
+
 /** The representation of tasks in requests and records. */
 export interface TaskIds {
   readonly subtopologyId: string;
@@ -28,6 +33,11 @@ export function byKind<Value>(make: (kind: TaskKind) => Value): Record<TaskKind,
 
 export const NO_TASKS: TasksByKind = byKind(() => new Map());
 export const NO_OWNED_TASKS: OwnedTasks = byKind(() => new Map());
+
+export function bySubtopology(one: Task, other: Task): number {
+  if (one.subtopologyId !== other.subtopologyId) return one.subtopologyId < other.subtopologyId ? -1 : 1;
+  return one.partition - other.partition;
+}
 
 export function hasTasks(tasks: TasksByKind | OwnedTasks): boolean {
   return TASK_KINDS.some((kind) => tasks[kind].size > 0);

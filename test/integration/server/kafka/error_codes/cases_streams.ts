@@ -5,6 +5,7 @@ import type { ErrorCase, Value, World } from "../../../../support/broker/error_c
 
 const SAFE_DOWNGRADE = 2;
 const NEWER_EPOCH = 99;
+const STATIC = { instanceId: "static" };
 
 async function freshGroup(world: World): Promise<string> {
   await world.ask("FindCoordinator", { keyType: 0, coordinatorKeys: ["g"] });
@@ -22,9 +23,9 @@ const beat = (world: World, groupId: string, fields: Value = {}) =>
 const join = (world: World, groupId: string, fields: Value = {}) =>
   beat(world, groupId, { rebalanceTimeoutMs: 1000, topology: topologyOf({ reads: ["plain"] }), ...fields });
 
-async function joined(world: World): Promise<string> {
+async function joined(world: World, fields: Value = {}): Promise<string> {
   const groupId = await freshGroup(world);
-  await join(world, groupId);
+  await join(world, groupId, fields);
   return groupId;
 }
 
@@ -53,7 +54,10 @@ export const STREAMS_CASES: readonly ErrorCase[] = [
       elsewhere({ properties: { "group.streams.max.size": "1" } }, async (world) =>
         join(world, await joined(world), { memberId: "m2" }),
       ),
-    INVALID_REQUEST: async (world) => join(world, await freshGroup(world), { instanceId: "static" }),
+    INVALID_REQUEST: async (world) => join(world, await freshGroup(world), { instanceId: "" }),
+    UNRELEASED_INSTANCE_ID: async (world) => join(world, await joined(world, STATIC), { ...STATIC, memberId: "m2" }),
+    FENCED_INSTANCE_ID: async (world) =>
+      beat(world, await joined(world, STATIC), { ...STATIC, memberId: "m2", memberEpoch: 1 }),
     STREAMS_INVALID_TOPOLOGY: async (world) =>
       join(world, await freshGroup(world), { topology: topologyOf({ reads: ["__consumer_offsets"] }) }),
     GROUP_ID_NOT_FOUND: async (world) => beat(world, await freshGroup(world), { memberEpoch: 3 }),
@@ -63,5 +67,14 @@ export const STREAMS_CASES: readonly ErrorCase[] = [
     GROUP_ID_NOT_FOUND: async (world) => describeGroup(await freshGroup(world))(world),
     INVALID_GROUP_ID: describeGroup(""),
     UNSUPPORTED_VERSION: () => without(describeGroup("g")),
+  }),
+  ...cases("StreamsGroupTopologyDescriptionUpdate", {
+    UNSUPPORTED_VERSION: async (world) =>
+      world.ask("StreamsGroupTopologyDescriptionUpdate", {
+        groupId: await joined(world),
+        memberId: "m1",
+        topologyEpoch: 0,
+        topologyDescription: { subtopologies: [], globalStores: [] },
+      }),
   }),
 ];

@@ -279,6 +279,20 @@ describe("configs of a group", () => {
     expect((await beat("own", "m1", 2)).errorCode).toBe(ErrorCode.NONE);
   });
 
+  test("streams.task.offset.interval.ms and streams.acceptable.recovery.lag are sent to members", async () => {
+    await configure("words", { "streams.task.offset.interval.ms": "20000", "streams.acceptable.recovery.lag": "7" });
+    expect(await join("words", "m1")).toMatchObject({ taskOffsetIntervalMs: 20_000, acceptableRecoveryLag: 7 });
+  });
+
+  test("streams.assignor.name and streams.rack.aware.assignment.tags", async () => {
+    const { memberEpoch } = await ready("words");
+    await configure("words", { "streams.assignor.name": "sticky", "streams.rack.aware.assignment.tags": "zone" });
+    const taskOffsets = [{ subtopologyId: "1", partition: 0, offset: 12 }];
+    const response = await beat("words", "m1", memberEpoch, { taskOffsets });
+    expect([response.memberEpoch, statusesOf(response)]).toEqual([memberEpoch + 1, [6]]);
+    expect(await describeGroup("words")).toMatchObject({ assignorName: "sticky", members: [{ taskOffsets }] });
+  });
+
   test("streams.num.standby.replicas: another number asks for another assignment", async () => {
     const { memberEpoch } = await ready("words");
     await configure("words", { "streams.num.standby.replicas": "1" });

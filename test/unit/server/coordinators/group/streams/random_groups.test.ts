@@ -1,6 +1,7 @@
 /**
  * A long random run of one application. Threads join, go silent, lose responses, revoke tasks slowly, die and return.
- * Topics are deleted and recreated, and the broker restarts. A failure prints its seed; rerun with STREAMS_SEED=n.
+ * Static ones restart, sometimes in another process. Topics are deleted and recreated, and the broker restarts.
+ * A failure prints its seed; rerun with STREAMS_SEED=n.
  */
 import { expect, test } from "bun:test";
 import { TASK_KINDS, byKind } from "../../../../../../engine/server/coordinators/group/streams/tasks.ts";
@@ -15,6 +16,7 @@ import { WORD_COUNT } from "../../../../../support/group/streams/topologies.ts";
 const HEARTBEAT_MS = 5_000;
 const REBALANCE_MS = 60_000;
 const INPUT = "lines";
+const PROCESSES = ["a", "b", "c"];
 
 type Owned = Record<TaskKind, Set<string>>;
 const nothing = (): Owned => byKind(() => new Set<string>());
@@ -23,15 +25,17 @@ const nothing = (): Owned => byKind(() => new Set<string>());
 class Thread {
   readonly memberId: string;
   readonly processId: string;
+  readonly instanceId: string | null;
   epoch = 0;
   owned = nothing();
   /** The latest assignment received. The thread reaches it by revoking tasks first. */
   assigned = nothing();
   #mustSayAll = true;
 
-  constructor(memberId: string, processId: string) {
+  constructor(memberId: string, processId: string, instanceId: string | null) {
     this.memberId = memberId;
     this.processId = processId;
+    this.instanceId = instanceId;
   }
 
   fenced(): void {
@@ -53,6 +57,7 @@ class Thread {
       const response = await stage.heartbeat({
         memberId: this.memberId,
         memberEpoch: this.epoch,
+        instanceId: this.instanceId,
         ...(joins ? { topology: WORD_COUNT, rebalanceTimeoutMs: REBALANCE_MS, processId: this.processId } : {}),
         reported: joins || this.#mustSayAll ? reported(this.owned) : null,
       });
@@ -117,7 +122,7 @@ class World {
     const thread = this.threads.length === 0 ? null : one(this.threads);
     switch (one(["beat", "beat", "beat", "beat", "beat", "time", "time", "come", "topics", "go", "restart"])) {
       case "come":
-        if (this.threads.length < 7) this.threads.push(new Thread(`m${this.#nextMember++}`, one(["a", "b", "c"])));
+        if (this.threads.length < 7) this.#addThread(one(PROCESSES), is(0.5) ? `i${this.#nextMember}` : null);
         return;
       case "beat":
         if (thread === null) return;
@@ -138,6 +143,11 @@ class World {
       case "go": {
         if (thread === null || is(0.4)) return;
         this.threads = this.threads.filter((other) => other !== thread);
+        const { instanceId, memberId, processId } = thread;
+        if (instanceId !== null && is(0.7)) {
+          await this.stage.heartbeat({ memberId, instanceId, memberEpoch: -2 }).catch(() => {});
+          return this.#addThread(is(0.5) ? processId : one(PROCESSES), instanceId);
+        }
         // The thread either leaves explicitly or lets its session expire.
         if (thread.epoch > 0 && is(0.5)) {
           await this.stage.heartbeat({ memberId: thread.memberId, memberEpoch: -1 }).catch(() => {});
@@ -191,7 +201,8 @@ class World {
         for (const [subtopologyId, epochs] of [...assigned[kind], ...revoking[kind]]) {
           for (const [partition, since] of epochs) {
             const task = `${subtopologyId}_${partition}`;
-            holds(since <= epoch, `${memberId} was given ${task} in the future`);
+            // A static member that has left keeps its tasks with epoch 0.
+            holds(epoch === -2 ? since === 0 : since <= epoch, `${memberId} was given ${task} in the future`);
             const place = `${processId} ${task}`;
             holds((inProcess.get(place) ?? memberId) === memberId, `two threads of ${processId} have ${task}`);
             inProcess.set(place, memberId);
@@ -215,6 +226,10 @@ class World {
         busy.set(task, memberId);
       }
     }
+  }
+
+  #addThread(processId: string, instanceId: string | null): void {
+    this.threads.push(new Thread(`m${this.#nextMember++}`, processId, instanceId));
   }
 
   async #beat(thread: Thread, loses: boolean): Promise<void> {
@@ -241,5 +256,11 @@ test("every task is processed by one thread at a time, and by one in the end", a
   }
   // The random runs must have covered every outcome.
   if (SEED === undefined)
-    expect([...outcomes].sort()).toEqual(["", "FENCED_MEMBER_EPOCH", "UNKNOWN_MEMBER_ID", "lost"]);
+    expect([...outcomes].sort()).toEqual([
+      "",
+      "FENCED_MEMBER_EPOCH",
+      "UNKNOWN_MEMBER_ID",
+      "UNRELEASED_INSTANCE_ID",
+      "lost",
+    ]);
 }, 180_000);

@@ -76,6 +76,7 @@ export class StreamsStage {
       groupId: GROUP,
       memberId: "",
       memberEpoch: 0,
+      instanceId: null,
       rackId: null,
       rebalanceTimeoutMs: -1,
       topology: null,
@@ -83,10 +84,13 @@ export class StreamsStage {
       processId: null,
       userEndpoint: null,
       clientTags: null,
+      taskOffsets: null,
+      taskEndOffsets: null,
       shutsDown: false,
       endpointEpoch: 0,
       clientId: "client",
       clientHost: "/127.0.0.1",
+      apiVersion: 1,
       ...request,
     });
   }
