@@ -15,6 +15,7 @@ import type { TransformOutput } from "./transform_output.ts";
 
 const OFFSET_COMMIT = { request: offsetCommitRequest, response: offsetCommitResponse } as const;
 const TXN_OFFSET_COMMIT = { request: txnOffsetCommitRequest, response: txnOffsetCommitResponse } as const;
+const TXN_OFFSETS_BY_NAME = 5;
 /** The member has lost the partition, or the transaction has timed out. */
 const ABORTS_TRANSACTION: readonly number[] = [
   ...REBALANCED,
@@ -123,10 +124,10 @@ export class Transformer implements Processor {
       transactionalId: caller.name,
       groupId,
       memberId: assignment.memberId,
-      generationId: assignment.epoch,
+      generationIdOrMemberEpoch: assignment.epoch,
       topics: offsetsOf(coordinator, partition, offset),
     };
-    const version = keepsEpoch ? OLD_VERSIONS.txnOffsetCommit : undefined;
+    const version = keepsEpoch ? OLD_VERSIONS.txnOffsetCommit : TXN_OFFSETS_BY_NAME;
     const { errorCode } = await coordinator.request(
       ABORTS_TRANSACTION,
       async (host) => (await caller.ask(host, TXN_OFFSET_COMMIT, body, version)).topics[0]!.partitions[0]!,

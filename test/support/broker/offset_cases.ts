@@ -120,9 +120,10 @@ export function offsetCases({ port, topic, topicId }: Around): Record<string, Ca
         groupId: "every",
         producerId: 12345,
         producerEpoch: 0,
-        ...since(version, 3, { generationId: -1, memberId: "", groupInstanceId: null }),
+        ...since(version, 3, { generationIdOrMemberEpoch: -1, memberId: "", groupInstanceId: null }),
         topics: [{
           name: topic,
+          topicId: topicId(),
           partitions: [
             { partitionIndex: 0, committedOffset: 1, committedMetadata: null },
             { partitionIndex: 9, committedOffset: 1, committedMetadata: null },

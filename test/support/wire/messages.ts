@@ -5,6 +5,7 @@ import * as controlRecords from "../../../engine/core/wire/records/control_recor
 import * as groupRecords from "../../../engine/core/wire/records/group_records.ts";
 import * as metadataRecords from "../../../engine/core/wire/records/metadata_records.ts";
 import * as principal from "../../../engine/core/wire/records/principal.ts";
+import * as abortedTxn from "./aborted_txn.ts";
 import * as quorumState from "./quorum_state.ts";
 import * as shareGroupRecords from "../../../engine/core/wire/records/share_group_records.ts";
 import * as streamsGroupRecords from "../../../engine/core/wire/records/streams_group_records.ts";
@@ -15,6 +16,7 @@ import type { Message } from "../../../engine/core/wire/schema.ts";
 export const ALL_MESSAGES: readonly Message[] = [
   ...APIS.flatMap((api) => [api.request, api.response]),
   ...[
+    abortedTxn,
     headers,
     consumerProtocol,
     controlRecords,

@@ -49,7 +49,7 @@ export function groupConfig(image: MetadataImage, config: BrokerConfig, groupId:
 /** The configs that DescribeConfigs lists for a group: an internal one only if the group or the broker sets it. */
 export function describedGroupConfigs(config: BrokerConfig, own: Values): GroupConfigDefinition[] {
   return [...ALL_GROUP_CONFIGS.values()].filter(
-    ({ brokerDefault, name }) => GROUP_CONFIGS.has(name) || own.has(name) || config.setNames.has(brokerDefault!),
+    ({ brokerDefault, name }) => GROUP_CONFIGS.has(name) || own.has(name) || config.isSetAnywhere(brokerDefault!),
   );
 }
 

@@ -40,9 +40,5 @@ export const streamsGroupTopologyDescriptionUpdateResponse = message({
   type: "response",
   versions: "0",
   flexible: "0+",
-  fields: () => ({
-    throttleTimeMs: int32(),
-    errorCode: int16(),
-    errorMessage: nullableString({ default: null }),
-  }),
+  fields: () => ({ throttleTimeMs: int32(), errorCode: int16(), errorMessage: nullableString({ default: null }) }),
 });

@@ -12,9 +12,7 @@ export const unregisterControllerRequest = message({
   versions: "0",
   flexible: "0+",
   listeners: ["broker", "controller"],
-  fields: () => ({
-    controllerId: int32(),
-  }),
+  fields: () => ({ controllerId: int32() }),
 });
 
 export const unregisterControllerResponse = message({
@@ -23,9 +21,5 @@ export const unregisterControllerResponse = message({
   type: "response",
   versions: "0",
   flexible: "0+",
-  fields: () => ({
-    throttleTimeMs: int32(),
-    errorCode: int16(),
-    errorMessage: nullableString(),
-  }),
+  fields: () => ({ throttleTimeMs: int32(), errorCode: int16(), errorMessage: nullableString() }),
 });

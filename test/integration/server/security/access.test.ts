@@ -16,6 +16,10 @@ import { metadataRequest, metadataResponse } from "../../../../engine/core/wire/
 import { createTopicsRequest, createTopicsResponse } from "../../../../engine/core/wire/api/19_create_topics.ts";
 import { deleteTopicsRequest, deleteTopicsResponse } from "../../../../engine/core/wire/api/20_delete_topics.ts";
 import {
+  txnOffsetCommitRequest,
+  txnOffsetCommitResponse,
+} from "../../../../engine/core/wire/api/28_txn_offset_commit.ts";
+import {
   createPartitionsRequest,
   createPartitionsResponse,
 } from "../../../../engine/core/wire/api/37_create_partitions.ts";
@@ -374,4 +378,20 @@ test("a replica id shows the uncommitted end of a log only to a principal with C
   await allow(broker, rule(Operation.CLUSTER_ACTION, "kafka-cluster", CLUSTER));
   expect(await end()).toBe(1);
   Reflect.deleteProperty(partition, "highWatermark");
+});
+
+test("TxnOffsetCommit authorizes a topic ID by the topic's name", async () => {
+  const { broker, client } = await start();
+  await addTopics(broker, "open", "closed");
+  await allow(broker, rule(WRITE, "x", ResourceType.TRANSACTIONAL_ID), rule(READ, "g", GROUP), rule(READ, "open"));
+  const [open, closed] = ["open", "closed"].map((name) => broker.store.image.topic(name)!.id);
+  const partitions = [{ partitionIndex: 9, committedOffset: 1, committedMetadata: "" }];
+  const topics = [open!, closed!, ZERO_UUID].map((topicId) => ({ topicId, partitions }));
+  const request = { transactionalId: "x", groupId: "g", producerId: 1, producerEpoch: 0, topics };
+  const response = await client.call({ request: txnOffsetCommitRequest, response: txnOffsetCommitResponse }, request);
+  expect(Object.fromEntries(response.topics.map((one) => [one.topicId, one.partitions[0]!.errorCode]))).toEqual({
+    [open!]: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+    [closed!]: DENIED,
+    [ZERO_UUID]: ErrorCode.UNKNOWN_TOPIC_ID,
+  });
 });

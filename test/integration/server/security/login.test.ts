@@ -12,6 +12,7 @@ import { ErrorCode, errorName } from "../../../../engine/core/model/error_code.t
 import { formatPrincipal } from "../../../../engine/core/model/principal.ts";
 import { metadataRequest, metadataResponse } from "../../../../engine/core/wire/api/03_metadata.ts";
 import { saslHandshakeRequest, saslHandshakeResponse } from "../../../../engine/core/wire/api/17_sasl_handshake.ts";
+import { apiVersionsRequest, apiVersionsResponse } from "../../../../engine/core/wire/api/18_api_versions.ts";
 import {
   describeConfigsRequest,
   describeConfigsResponse,
@@ -436,4 +437,16 @@ test("passwords are in no log line and no description", async () => {
   });
   expect(`${JSON.stringify(described)}${logged.join("\n")}`).not.toMatch(/wonder|s3cret|b.?"ob/);
   expect(logged.join("\n")).toContain("a login failed");
+});
+
+test("a client learns that it reached another node only after it has authenticated", async () => {
+  const call = { request: apiVersionsRequest, response: apiVersionsResponse };
+  const request = { clientSoftwareName: "test", clientSoftwareVersion: "1", clusterId: "other", nodeId: 1 };
+  const codes: string[] = [];
+  for (const settings of [{}, { ...PLAIN, ...credentials("SCRAM-SHA-256", "carol", "s3cret") }]) {
+    const client = await connectAs(running, "LOGIN", settings);
+    codes.push(errorName((await client.call(call, request)).errorCode));
+    client.close();
+  }
+  expect(codes).toEqual(["NONE", "REBOOTSTRAP_REQUIRED"]);
 });

@@ -162,7 +162,7 @@ export const EXPECTED: Record<string, readonly CodeName[]> = {
   ListGroups: ["COORDINATOR_LOAD_IN_PROGRESS", "COORDINATOR_NOT_AVAILABLE"],
   SaslHandshake: ["UNSUPPORTED_SASL_MECHANISM", "ILLEGAL_SASL_STATE"],
   SaslAuthenticate: ["SASL_AUTHENTICATION_FAILED", "ILLEGAL_SASL_STATE", "UNSUPPORTED_SASL_MECHANISM"],
-  ApiVersions: ["UNSUPPORTED_VERSION", "INVALID_REQUEST"],
+  ApiVersions: ["UNSUPPORTED_VERSION", "INVALID_REQUEST", "REBOOTSTRAP_REQUIRED"],
   CreateTopics: [
     "TOPIC_ALREADY_EXISTS",
     "INVALID_TOPIC_EXCEPTION",
@@ -257,6 +257,9 @@ export const EXPECTED: Record<string, readonly CodeName[]> = {
     "KAFKA_STORAGE_ERROR",
   ],
   TxnOffsetCommit: [
+    "GROUP_ID_NOT_FOUND",
+    "STALE_MEMBER_EPOCH",
+    "UNKNOWN_TOPIC_ID",
     "ILLEGAL_GENERATION",
     "UNKNOWN_MEMBER_ID",
     "FENCED_INSTANCE_ID",
@@ -451,7 +454,10 @@ export const EXPECTED: Record<string, readonly CodeName[]> = {
     "COORDINATOR_NOT_AVAILABLE",
     "COORDINATOR_LOAD_IN_PROGRESS",
   ],
+  StreamsGroupTopologyDescriptionUpdate: ["UNSUPPORTED_VERSION"],
   StreamsGroupHeartbeat: [
+    "UNRELEASED_INSTANCE_ID",
+    "FENCED_INSTANCE_ID",
     "UNKNOWN_MEMBER_ID",
     "FENCED_MEMBER_EPOCH",
     "GROUP_MAX_SIZE_REACHED",

@@ -127,7 +127,7 @@ describe("group configs", () => {
       ["read_committed", 8, ["share.isolation.level 8", "share.isolation.level 5"]],
       ["0", 5, ["group.streams.num.standby.replicas 5"]],
     ]);
-    expect(described(image, GROUP, "nobody").configs).toHaveLength(17);
+    expect(described(image, GROUP, "nobody").configs).toHaveLength(21);
   });
 
   const refusals: readonly [string, Record<string, string>, number][] = [
@@ -139,6 +139,10 @@ describe("group configs", () => {
     ["g", { "share.auto.offset.reset": "sometimes" }, ErrorCode.INVALID_CONFIG],
     ["g", { "share.auto.offset.reset": "by_duration:-PT1H" }, ErrorCode.INVALID_CONFIG],
     ["g", { "streams.num.standby.replicas": "3" }, ErrorCode.INVALID_CONFIG],
+    ["g", { "streams.assignor.name": "custom" }, ErrorCode.INVALID_CONFIG],
+    ["g", { "streams.rack.aware.assignment.tags": "zone,zone" }, ErrorCode.INVALID_CONFIG],
+    ["g", { "streams.num.warmup.replicas": "21" }, ErrorCode.INVALID_CONFIG],
+    ["g", { "streams.task.offset.interval.ms": "1000" }, ErrorCode.INVALID_CONFIG],
   ];
   test.each(refusals)("are refused for group %p: %p", (group, values, errorCode) => {
     expect(alter(EMPTY, GROUP, group, values).result.errorCode).toBe(errorCode as ErrorCode);

@@ -10,6 +10,7 @@ import { txnOffsetCommitRequest, txnOffsetCommitResponse } from "../../../../../
 import { startTestBroker, until } from "../../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../../support/broker/harness.ts";
 import { commit, createTopic, deleteGroup, deleteOffsets, fetch, findGroup } from "../../../../support/group/wire_groups.ts";
+import { numberedId } from "../../../../support/images.ts";
 
 const INIT = { request: initProducerIdRequest, response: initProducerIdResponse };
 const ADD = { request: addOffsetsToTxnRequest, response: addOffsetsToTxnResponse };
@@ -60,7 +61,7 @@ async function add(of: Producer, groupId: string): Promise<number> {
 }
 
 interface Claim {
-  readonly generationId?: number;
+  readonly generationIdOrMemberEpoch?: number;
   readonly memberId?: string;
 }
 
@@ -143,7 +144,7 @@ test("a client of version 2 adds its group by committing, transaction after tran
 describe("a group", () => {
   test("is asked whether the consumer may commit", async () => {
     const one = await producer("claims");
-    const claim = { generationId: 3, memberId: "m" };
+    const claim = { generationIdOrMemberEpoch: 3, memberId: "m" };
     expect(await within(one, "claimed", { 0: 1 }, ADDING, claim)).toBe(ErrorCode.ILLEGAL_GENERATION);
     expect(await within(one, "", { 0: 1 }, ADDING)).toBe(ErrorCode.INVALID_GROUP_ID);
   });
@@ -191,4 +192,20 @@ test("what is pending stays so over a restart, and commits after it", async () =
   } finally {
     client = before;
   }
+});
+
+test("version 6 names topics by ID, and tells unknown IDs apart", async () => {
+  const topicId = await createTopic(client, "by-id");
+  const one = await producer("by-id");
+  const partitions = [{ partitionIndex: 0, committedOffset: 7, committedMetadata: "" }];
+  const ids = [numberedId(1), numberedId(2), topicId];
+  const request = { ...one, groupId: "by-id", topics: ids.map((id) => ({ topicId: id, partitions })) };
+  const { topics } = await client.call(COMMIT, request, 6);
+  expect(topics.map((topic) => [topic.topicId, topic.partitions[0]!.errorCode])).toEqual([
+    [ids[0]!, ErrorCode.UNKNOWN_TOPIC_ID],
+    [ids[1]!, ErrorCode.UNKNOWN_TOPIC_ID],
+    [topicId, OK],
+  ]);
+  await end(one, true, 5);
+  await until(async () => (await fetch(client, "by-id", "by-id", [0]))[0] === 7, "the offset shows");
 });

@@ -191,7 +191,7 @@ export const CONSUMER_CASES: readonly ErrorCase[] = [
         producerEpoch: made["producerEpoch"],
         topics: [
           {
-            name: "plain",
+            topicId: world.topicId,
             partitions: [{ partitionIndex: 0, committedOffset: 1, committedMetadata: "" }],
           },
         ],

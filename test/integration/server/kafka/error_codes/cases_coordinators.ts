@@ -139,7 +139,7 @@ const REQUESTS: Readonly<Record<string, Request>> = {
   AddOffsetsToTxn: { request: { ...producer, groupId: GROUP } },
   EndTxn: { request: { ...producer, committed: true } },
   TxnOffsetCommit: {
-    request: { ...producer, groupId: GROUP, topics: [{ name: "plain", partitions: [offsets] }] },
+    request: (topicId) => ({ ...producer, groupId: GROUP, topics: [{ topicId, partitions: [offsets] }] }),
   },
   DescribeTransactions: { request: { transactionalIds: [TRANSACTION] } },
   ListTransactions: { request: { stateFilters: [], producerIdFilters: [] } },

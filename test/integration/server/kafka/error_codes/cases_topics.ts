@@ -76,6 +76,12 @@ export const TOPIC_CASES: readonly ErrorCase[] = [
     code: "INVALID_REQUEST",
     answer: (world) => world.ask("ApiVersions", { clientSoftwareName: "", clientSoftwareVersion: "1" }),
   },
+  {
+    api: "ApiVersions",
+    code: "REBOOTSTRAP_REQUIRED",
+    answer: (world) =>
+      world.ask("ApiVersions", { clientSoftwareName: "x", clientSoftwareVersion: "1", clusterId: "other", nodeId: 1 }),
+  },
   { api: "CreateTopics", code: "TOPIC_ALREADY_EXISTS", answer: create("plain") },
   { api: "CreateTopics", code: "INVALID_TOPIC_EXCEPTION", answer: create("no name!") },
   { api: "CreateTopics", code: "INVALID_PARTITIONS", answer: create("zero", { numPartitions: 0 }) },

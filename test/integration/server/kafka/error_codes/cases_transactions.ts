@@ -84,6 +84,7 @@ const commitOffsets = (
       topics: [
         {
           name: "plain",
+          topicId: world.topicId,
           partitions: [{ partitionIndex: 0, committedOffset: 1, committedMetadata: "", ...partition }],
         },
       ],
@@ -305,7 +306,7 @@ export const TRANSACTION_CASES: readonly ErrorCase[] = [
       return commitOffsets(world, await producer(world, true), {
         groupId,
         memberId: "nobody",
-        generationId: 1,
+        generationIdOrMemberEpoch: 1,
       });
     },
   },
@@ -315,7 +316,33 @@ export const TRANSACTION_CASES: readonly ErrorCase[] = [
     async answer(world) {
       const groupId = world.unused("group");
       const memberId = await joinAlone(world, groupId);
-      return commitOffsets(world, await producer(world, true), { groupId, memberId, generationId: 99 });
+      return commitOffsets(world, await producer(world, true), { groupId, memberId, generationIdOrMemberEpoch: 99 });
+    },
+  },
+  {
+    api: "TxnOffsetCommit",
+    code: "GROUP_ID_NOT_FOUND",
+    async answer(world) {
+      const member = { groupId: world.unused("group"), memberId: "m", generationIdOrMemberEpoch: 1 };
+      return commitOffsets(world, await producer(world, true), member);
+    },
+  },
+  {
+    api: "TxnOffsetCommit",
+    code: "STALE_MEMBER_EPOCH",
+    async answer(world) {
+      const member = { groupId: world.unused("group"), memberId: "m" };
+      const joining = { memberEpoch: 0, rebalanceTimeoutMs: 1000, subscribedTopicNames: [], topicPartitions: [] };
+      await world.ask("ConsumerGroupHeartbeat", { ...member, ...joining });
+      return commitOffsets(world, await producer(world, true), { ...member, generationIdOrMemberEpoch: 99 });
+    },
+  },
+  {
+    api: "TxnOffsetCommit",
+    code: "UNKNOWN_TOPIC_ID",
+    async answer(world) {
+      const partitions = [{ partitionIndex: 0, committedOffset: 1, committedMetadata: "" }];
+      return commitOffsets(world, await producer(world), { topics: [{ partitions }] });
     },
   },
   {
@@ -344,7 +371,7 @@ export const TRANSACTION_CASES: readonly ErrorCase[] = [
         assignments: [],
       });
       await world.ask("JoinGroup", join);
-      const member = { groupId, memberId, generationId, groupInstanceId };
+      const member = { groupId, memberId, generationIdOrMemberEpoch: generationId, groupInstanceId };
       return commitOffsets(world, await producer(world, true), member);
     },
   },

@@ -273,7 +273,7 @@ describe("a commit", () => {
     expect(plan(undefined)).toMatchObject({ errorCodes: [[0, 0]] });
     expect(plan(undefined, { epoch: 0 })).toBe(ErrorCode.GROUP_ID_NOT_FOUND);
     expect(plan(undefined, { epoch: 0, apiVersion: 8 })).toBe(ErrorCode.ILLEGAL_GENERATION);
-    expect(plan(undefined, { epoch: 0, isTransactional: true })).toBe(ErrorCode.ILLEGAL_GENERATION);
+    expect(plan(undefined, { epoch: 0, isTransactional: true, apiVersion: 5 })).toBe(ErrorCode.ILLEGAL_GENERATION);
   });
 
   test("is what the group says it is", () => {
@@ -281,14 +281,12 @@ describe("a commit", () => {
     group.verdict = ErrorCode.STALE_MEMBER_EPOCH;
     expect(plan(group, { epoch: 4, memberId: "m" })).toBe(ErrorCode.STALE_MEMBER_EPOCH);
     expect(group.claim).toMatchObject({ epoch: 4, memberId: "m", isTransactional: false, apiVersion: 9 });
-    expect(plan(group, { isTransactional: true })).toBe(ErrorCode.ILLEGAL_GENERATION);
+    expect(plan(group, { isTransactional: true, apiVersion: 5 })).toBe(ErrorCode.ILLEGAL_GENERATION);
     group.verdict = (id, partition) => id === ID && partition === 0 ? ErrorCode.NONE : ErrorCode.STALE_MEMBER_EPOCH;
     expect(plan(group)).toBe(ErrorCode.STALE_MEMBER_EPOCH);
-    expect(plan(group, { isTransactional: true })).toBe(ErrorCode.ILLEGAL_GENERATION);
+    expect(plan(group, { isTransactional: true, apiVersion: 5 })).toBe(ErrorCode.ILLEGAL_GENERATION);
     group.verdict = () => ErrorCode.NONE;
     expect(plan(group)).toMatchObject({ errorCodes: [[0, 0]] });
-    const gone = [{ ...commit.topics[0]!, id: ZERO_UUID }];
-    expect(plan(group, { isTransactional: true, topics: gone })).toBe(ErrorCode.ILLEGAL_GENERATION);
   });
 
   test("leaves out what is too long, and stamps the rest", () => {

@@ -19,7 +19,7 @@ import { BROKER_CONFIGS } from "../../../../../engine/core/config/broker_config_
 import { CLIENT_METRICS_CONFIGS } from "../../../../../engine/core/config/client_metrics_config.ts";
 import { parseConfigValue } from "../../../../../engine/core/config/config_definition.ts";
 import type { ConfigDefinition } from "../../../../../engine/core/config/config_definition.ts";
-import { GROUP_CONFIGS } from "../../../../../engine/core/config/group_config.ts";
+import { ALL_GROUP_CONFIGS } from "../../../../../engine/core/config/group_config.ts";
 import type { GroupNumberName } from "../../../../../engine/core/config/group_config.ts";
 import { TOPIC_CONFIGS } from "../../../../../engine/core/config/topic_config.ts";
 import { isWithoutEffect } from "../../../../../engine/core/config/without_effect.ts";
@@ -53,6 +53,9 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
   "group.initial.rebalance.delay.ms": "integration/server/kafka/honoured/effects.test.ts",
   "group.share.max.share.sessions": "integration/server/kafka/error_codes/cases_shares.ts",
   "group.share.max.size": "integration/server/kafka/error_codes/cases_shares.ts",
+  "group.streams.assignors": "unit/core/config/group_configs.test.ts",
+  "group.streams.rack.aware.assignment.tags": "unit/server/coordinators/group/streams/stories.test.ts",
+  "group.streams.topology.description.plugin.class": "unit/core/config/group_configs.test.ts",
   "group.streams.max.size": "integration/server/kafka/error_codes/cases_streams.ts",
   "listener.security.protocol.map": "unit/core/config/chosen_listener.test.ts",
   listeners: "system/server/serve.test.ts",
@@ -126,6 +129,10 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
   "share.renew.acknowledge.enable": "integration/server/coordinators/share/group_configs.test.ts",
   "share.session.timeout.ms": "integration/server/coordinators/share/group_configs.test.ts",
   "share.isolation.level": "integration/server/coordinators/share/served.test.ts",
+  "streams.acceptable.recovery.lag": "integration/server/coordinators/group/streams/served.test.ts",
+  "streams.assignor.name": "integration/server/coordinators/group/streams/served.test.ts",
+  "streams.rack.aware.assignment.tags": "integration/server/coordinators/group/streams/served.test.ts",
+  "streams.task.offset.interval.ms": "integration/server/coordinators/group/streams/served.test.ts",
   "streams.assignment.interval.ms": "integration/server/coordinators/group/streams/served.test.ts",
   "streams.heartbeat.interval.ms": "integration/server/coordinators/group/streams/served.test.ts",
   "streams.initial.rebalance.delay.ms": "integration/server/coordinators/group/streams/served.test.ts",
@@ -142,7 +149,9 @@ const { image } = bootstrapped();
 /** Serializes all settings that the broker passes to lower layers. */
 function settingsOf(config: BrokerConfig): string {
   const { assignors, ...rules } = rulesOf(config, image, "g");
-  const numbers = [...GROUP_CONFIGS.values()].filter(({ type }) => type === "int").map(({ name }) => name);
+  const numbers = [...ALL_GROUP_CONFIGS.values()]
+    .filter(({ type }) => type === "int" || type === "long")
+    .map(({ name }) => name);
   const topics = [OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC];
   return JSON.stringify([
     config.dataDirectory,
@@ -162,7 +171,7 @@ function settingsOf(config: BrokerConfig): string {
   ]);
 }
 
-const BOUNDS = [...GROUP_CONFIGS.values()].flatMap(({ maximum, minimum, name }) =>
+const BOUNDS = [...ALL_GROUP_CONFIGS.values()].flatMap(({ maximum, minimum, name }) =>
   [minimum, maximum]
     .filter((bound) => bound !== null)
     .map((bound) => [name, BROKER_CONFIGS.get(bound)!.fallback!] as const),
@@ -211,7 +220,7 @@ describe("every config that is honoured has a proof:", () => {
   });
 
   test("of topics", () => expect(unproven(TOPIC_CONFIGS.values())).toEqual([]));
-  test("of groups", () => expect(unproven(GROUP_CONFIGS.values())).toEqual([]));
+  test("of groups", () => expect(unproven(ALL_GROUP_CONFIGS.values())).toEqual([]));
   test("of subscriptions to metrics", () => expect(unproven(CLIENT_METRICS_CONFIGS.values())).toEqual([]));
 });
 
