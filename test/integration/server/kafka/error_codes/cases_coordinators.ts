@@ -34,7 +34,7 @@ class HeldClock extends SystemClock {
   readonly #waiting: (() => void)[] = [];
 
   override monotonicMs(): ReturnType<SystemClock["monotonicMs"]> {
-    const perLook = 3;
+    const perLook = 1;
     return (perLook * this.#looks++) as ReturnType<SystemClock["monotonicMs"]>;
   }
 
