@@ -19,7 +19,7 @@ export function consumerAssignorsIn(entries: readonly string[]): string[] {
   return [...new Set(entries.flatMap((entry) => CONSUMER_ASSIGNORS.get(entry) ?? []))];
 }
 
-/** A warning for each custom class in `group.consumer.assignors`. Earlier releases start with one, so it is no error. */
+/** A warning for each custom class in `group.consumer.assignors`. Earlier releases start with one. */
 export function ignoredConsumerAssignors(entries: readonly string[]): string[] {
   const custom = entries.filter((entry) => !CONSUMER_ASSIGNORS.has(entry));
   return custom.map((entry) => `${entry} in group.consumer.assignors is ignored: ${NO_JAVA}`);

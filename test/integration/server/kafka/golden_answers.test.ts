@@ -53,8 +53,8 @@ async function exchange(...requests: readonly string[]): Promise<string[]> {
 
 const joined = (...parts: readonly string[]): string => parts.join("").replaceAll(" ", "");
 
-/** ApiVersions alone, from 0 to 4. */
-const ONLY_API_VERSIONS = "0023 00000001 0012 0000 0004";
+/** ApiVersions alone, from 0 to 5. */
+const ONLY_API_VERSIONS = "0023 00000001 0012 0000 0005";
 
 describe("ApiVersions", () => {
   test("of a version not known gets the body of version 0 and the connection stays", async () => {
