@@ -7,11 +7,12 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
-import org.apache.kafka.coordinator.group.streams.assignor.AssignmentMemberSpec;
-import org.apache.kafka.coordinator.group.streams.assignor.GroupAssignment;
+import org.apache.kafka.coordinator.group.api.streams.assignor.GroupAssignment;
+import org.apache.kafka.coordinator.group.api.streams.assignor.TopologyDescriber;
+import org.apache.kafka.coordinator.group.streams.assignor.AssignmentConfigsImpl;
 import org.apache.kafka.coordinator.group.streams.assignor.GroupSpecImpl;
+import org.apache.kafka.coordinator.group.streams.assignor.MemberMetadataAndStateImpl;
 import org.apache.kafka.coordinator.group.streams.assignor.StickyTaskAssignor;
-import org.apache.kafka.coordinator.group.streams.assignor.TopologyDescriber;
 
 /**
  * The assignor of Kafka's streams groups. A line in, a line out:
@@ -47,14 +48,14 @@ public final class StickyTasks {
       String[] fields = line.split("\\|");
       List<Integer> counts = new ArrayList<>();
       for (String count : fields[1].split(",")) counts.add(Integer.valueOf(count));
-      Map<String, AssignmentMemberSpec> members = new TreeMap<>();
+      Map<String, MemberMetadataAndStateImpl> members = new TreeMap<>();
       for (String member : fields[2].split(";")) {
         String id = member.substring(0, member.indexOf('='));
         String[] tasks = member.substring(member.indexOf('=') + 1).split("/", -1);
-        members.put(id, new AssignmentMemberSpec(Optional.empty(), Optional.empty(), tasks(tasks[0]), tasks(tasks[1]),
-            Map.of(), id.substring(0, id.indexOf('.')), Map.of(), Map.of(), Map.of()));
+        members.put(id, new MemberMetadataAndStateImpl(Optional.empty(), Optional.empty(), id.substring(0, id.indexOf('.')),
+            Map.of(), tasks(tasks[0]), tasks(tasks[1]), Map.of(), Map.of(), Map.of()));
       }
-      Map<String, String> configs = Map.of("num.standby.replicas", fields[0]);
+      var configs = new AssignmentConfigsImpl(Integer.parseInt(fields[0]), List.of());
       GroupAssignment assigned = new StickyTaskAssignor().assign(new GroupSpecImpl(members, configs), new Subtopologies(counts));
       List<String> told = new ArrayList<>();
       for (String id : members.keySet()) {

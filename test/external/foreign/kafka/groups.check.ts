@@ -10,6 +10,7 @@ import { Millrace, recover } from "../../../support/programs/millrace.ts";
 import { Program } from "../../../support/programs/process.ts";
 import { beatOf, commitAll, joinOf, joinTwice, pair, STORIES, syncOf, tellGroups, Teller } from "./group_stories.ts";
 import type { Json } from "./group_stories.ts";
+import { HEARTBEAT_PROPERTIES, HEARTBEAT_STORIES } from "./heartbeat_stories.ts";
 import { formatKafka, Kafka, whyNoKafka } from "../../../support/kafka/kafka.ts";
 
 const TIMEOUT_MS = 900_000;
@@ -17,6 +18,7 @@ const WHY_NOT = whyNoKafka();
 if (WHY_NOT !== null) console.error(`skipped: classic groups beside Kafka's: ${WHY_NOT}`);
 
 const PROPERTIES = {
+  ...HEARTBEAT_PROPERTIES,
   "offsets.topic.replication.factor": "1",
   "offsets.topic.num.partitions": "1",
   "group.initial.rebalance.delay.ms": "0",
@@ -92,6 +94,9 @@ describe.skipIf(WHY_NOT !== null)("classic groups beside Kafka's", () => {
 
       for (const [name, tell] of stories) test(name, () => compare(tell), TIMEOUT_MS);
       if (!isSmall) test("the list of them all", () => compare(tellGroups), TIMEOUT_MS);
+      for (const [name, tell] of Object.entries(isSmall ? {} : HEARTBEAT_STORIES)) {
+        test(name, () => compare(tell), TIMEOUT_MS);
+      }
     });
   }
 

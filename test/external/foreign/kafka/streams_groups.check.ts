@@ -94,7 +94,7 @@ async function until<T>(what: string, find: () => Promise<T | null>): Promise<T>
 }
 
 /** Returns the deterministic part of a group description. Members are identified by their assignments. */
-function essence({ authorizedOperations, errorCode, groupState, members, topology }: Described) {
+function essence({ assignorName, authorizedOperations, errorCode, groupState, members, topology }: Described) {
   const told = members.map(
     ({ assignment, instanceId, isClassic, rackId, targetAssignment, topologyEpoch, userEndpoint }) =>
       JSON.stringify({ assignment, targetAssignment, topologyEpoch, instanceId, rackId, userEndpoint, isClassic }),
@@ -109,7 +109,15 @@ function essence({ authorizedOperations, errorCode, groupState, members, topolog
     repartitionSourceTopics: topicsOf(one.repartitionSourceTopics),
     stateChangelogTopics: topicsOf(one.stateChangelogTopics),
   }));
-  return { errorCode, groupState, authorizedOperations, epoch: topology!.epoch, subtopologies, members: told.sort() };
+  return {
+    errorCode,
+    groupState,
+    assignorName,
+    authorizedOperations,
+    epoch: topology!.epoch,
+    subtopologies,
+    members: told.sort(),
+  };
 }
 
 /** Normalizes the parts of a tool's output that vary between runs: IDs, ports, epochs and row order. */
@@ -209,6 +217,40 @@ test.skipIf(WHY_NOT !== null)(
     expect(ours.verdict).toBe("verdict 3600 3600 0 ");
     expect(theirs.verdict).toBe(ours.verdict);
     expect(ours.told).toEqual(theirs.told);
+  },
+  TIMEOUT_MS,
+);
+
+test.skipIf(WHY_NOT !== null)(
+  "a static instance restarts without a rebalance, and counts right",
+  async () => {
+    const patient = { ...PROPERTIES, "group.streams.session.timeout.ms": "60000" };
+    const broker = await start("millrace", join(scratch, "static", "data"), patient);
+    await during(broker, async (client) => {
+      const address = `127.0.0.1:${broker.port}`;
+      const java = (...args: string[]) =>
+        Program.start([...javaCommand("WordCount", HEAP_MEGABYTES), ...args], { stdin: "pipe" });
+      const feeder = java("feeder", address);
+      await feeder.waitFor(/^ready$/m, PATIENCE_MS);
+      const run = async (orders: string, last: RegExp): Promise<Described> => {
+        const instance = java("instance", address, join(scratch, "static", "state"), "one");
+        await instance.waitFor(/^running$/m, PATIENCE_MS);
+        feeder.write(orders);
+        await feeder.waitFor(last, PATIENCE_MS);
+        const group = await until("the member has its tasks", async () => {
+          const found = await groupOf(client, GROUP);
+          return found.groupState === "Stable" && found.members[0]!.assignment.activeTasks.length > 0 ? found : null;
+        });
+        instance.write("end\n");
+        await instance.exited;
+        return group;
+      };
+      const before = await run("send 300\n", /^sent 900$/m);
+      expect((await groupOf(client, GROUP)).members).toMatchObject([{ memberEpoch: -2 }]);
+      const after = await run("send 300\nfinish\n", /^verdict .*$/m);
+      expect(feeder.output).toContain("verdict 1800 1800 0 ");
+      expect([after.groupEpoch, essence(after)]).toEqual([before.groupEpoch, essence(before)]);
+    });
   },
   TIMEOUT_MS,
 );

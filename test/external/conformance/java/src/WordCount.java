@@ -32,6 +32,7 @@ import org.apache.kafka.streams.kstream.Produced;
  * starts and kills them. Words pass a repartition topic, counts are kept in a changelog topic.
  *
  *   java WordCount instance HOST:PORT STATE_DIR   says "running", and works until it is told anything
+ *       INSTANCE_ID   as a further argument makes it a static member, which stays in the group when it ends
  *   java WordCount feeder HOST:PORT               makes the topics, says "ready", then does as it is told:
  *       send LINES    "sent WORDS", in all
  *       tool WORDS    kafka-streams-groups with these arguments: "said CODE", a space, its lines with "|" between
@@ -48,12 +49,12 @@ public final class WordCount {
   private WordCount() {}
 
   public static void main(String[] args) throws Exception {
-    if (args[0].equals("instance")) work(args[1], args[2]);
+    if (args[0].equals("instance")) work(args[1], args[2], args.length > 3 ? args[3] : null);
     else feed(args[1]);
     System.exit(0);
   }
 
-  private static void work(String bootstrap, String stateDir) throws Exception {
+  private static void work(String bootstrap, String stateDir, String instanceId) throws Exception {
     StreamsBuilder builder = new StreamsBuilder();
     builder.<String, String>stream(INPUT)
         .flatMapValues(line -> List.of(line.split(" ")))
@@ -73,6 +74,7 @@ public final class WordCount {
         StreamsConfig.consumerPrefix("auto.offset.reset"), "earliest"));
     // What a killed instance left open holds the readers of the output for so long.
     settings.put(StreamsConfig.producerPrefix("transaction.timeout.ms"), 10_000);
+    if (instanceId != null) settings.put(StreamsConfig.mainConsumerPrefix("group.instance.id"), instanceId);
     KafkaStreams streams = new KafkaStreams(builder.build(), settings);
     streams.setStateListener((now, before) -> System.out.println("state " + now));
     streams.setUncaughtExceptionHandler(error -> {
@@ -84,8 +86,10 @@ public final class WordCount {
     while (streams.state() != KafkaStreams.State.RUNNING) Thread.sleep(20);
     System.out.println("running");
     System.in.read();
-    streams.close(CloseOptions.groupMembershipOperation(CloseOptions.GroupMembershipOperation.LEAVE_GROUP)
-        .withTimeout(Duration.ofSeconds(30)));
+    var membership = instanceId == null
+        ? CloseOptions.GroupMembershipOperation.LEAVE_GROUP
+        : CloseOptions.GroupMembershipOperation.REMAIN_IN_GROUP;
+    streams.close(CloseOptions.groupMembershipOperation(membership).withTimeout(Duration.ofSeconds(30)));
   }
 
   private static void feed(String bootstrap) throws Exception {
