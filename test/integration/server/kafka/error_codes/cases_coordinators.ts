@@ -34,7 +34,7 @@ class HeldClock extends SystemClock {
   readonly #waiting: (() => void)[] = [];
 
   override monotonicMs(): ReturnType<SystemClock["monotonicMs"]> {
-    const perLook = 3;
+    const perLook = 1;
     return (perLook * this.#looks++) as ReturnType<SystemClock["monotonicMs"]>;
   }
 
@@ -139,7 +139,7 @@ const REQUESTS: Readonly<Record<string, Request>> = {
   AddOffsetsToTxn: { request: { ...producer, groupId: GROUP } },
   EndTxn: { request: { ...producer, committed: true } },
   TxnOffsetCommit: {
-    request: { ...producer, groupId: GROUP, topics: [{ name: "plain", partitions: [offsets] }] },
+    request: (topicId) => ({ ...producer, groupId: GROUP, topics: [{ topicId, partitions: [offsets] }] }),
   },
   DescribeTransactions: { request: { transactionalIds: [TRANSACTION] } },
   ListTransactions: { request: { stateFilters: [], producerIdFilters: [] } },
