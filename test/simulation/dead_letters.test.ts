@@ -154,6 +154,15 @@ test("the topic is created if the cluster allows that", () => {
   expect(stage.letters()).toMatchObject([{ offset: "0" }]);
 });
 
+test("a name needs no prefix if the cluster has none", () => {
+  const stage = new Stage({ [NAME]: "failures" });
+  stage.configure(BROKER, "", { "errors.deadletterqueue.topic.name.prefix": "" });
+  stage.harness.createTopic("failures", [[2]], ENABLED);
+  stage.reject(["a"]);
+  stage.untilStartAt(1);
+  expect(stage.counts).toMatchObject({ written: 1, dropped: 0 });
+});
+
 test.each([
   ["does not exist", "dlq.t", null],
   ["does not allow dead letters", "dlq.t", {}],

@@ -1,4 +1,3 @@
-import { ConfigResourceType } from "../../cluster/metadata/image.ts";
 import { describeConfigsRequest, describeConfigsResponse } from "../../core/wire/api/32_describe_configs.ts";
 import type { Clock } from "../../io/clock.ts";
 import {
@@ -69,10 +68,12 @@ export async function shareOffsets(
   );
 }
 
+const GROUP_RESOURCE = 32;
+
 /** Null: the group has none, or the caller may not read its configs. */
 export async function deadLetterTopic(client: Client, groupId: string): Promise<string | null> {
   const configurationKeys = ["errors.deadletterqueue.topic.name"];
-  const resources = [{ resourceType: ConfigResourceType.GROUP, resourceName: groupId, configurationKeys }];
+  const resources = [{ resourceType: GROUP_RESOURCE, resourceName: groupId, configurationKeys }];
   const { results } = await client.call(
     { request: describeConfigsRequest, response: describeConfigsResponse },
     { resources },

@@ -114,7 +114,7 @@ export function shareCases(topic: string, topicId: () => Uuid): Record<string, M
         expect(answer["groups"]).toMatchObject([{
           groupId: GROUP,
           errorCode: ErrorCode.NONE,
-          topics: [{ topicName: topic, partitions: [{ partitionIndex: 0 }, { partitionIndex: 1, startOffset: -1 }] }],
+          topics: [{ topicName: topic, partitions: [{ partitionIndex: 0 }, { partitionIndex: 1, startOffset: 2 }] }],
         }]);
       },
     },

@@ -2,7 +2,7 @@ import java.io.*;
 import java.lang.reflect.InvocationTargetException;
 import java.nio.file.*;
 import java.util.*;
-import org.apache.kafka.common.utils.Exit;
+import org.apache.kafka.common.utils.internals.Exit;
 
 /** Runs many of Kafka's tools in one JVM. A line in: class, input and arguments. A line out: exit code and output. */
 public class RunTools {

@@ -111,7 +111,7 @@ test.each([
   ["console-consumer @B --topic a --formatter my.Formatter", "leave it out"],
   ["console-producer @B --topic a --producer-property partitioner.class=my.Partitioner", "leave it out"],
   ["run-class kafka.tools.JmxTool", "Kafka image"],
-  ["storage format -c @D/server.properties --release-version 3.9", "leave the flag out"],
+  ["storage format -c @D/server.properties --release-version 3.9", "give a release from 4.3-IV0"],
 ])(
   "%s is refused with the edit",
   async (line, advice) => {

@@ -446,8 +446,11 @@ describe("refused directories are left as they were", () => {
     await log.close();
   }
 
-  test("a later metadata.version", () => refused("NEWER_FORMAT", "metadata.version 31", (disk) =>
-    record(disk, featureLevelRecord("metadata.version", 31))));
+  test("a later metadata.version", () => refused("NEWER_FORMAT", "metadata.version 34", (disk) =>
+    record(disk, featureLevelRecord("metadata.version", 34))));
+
+  test("a later level of another feature", () => refused("NEWER_FORMAT", "keep running the release", (disk) =>
+    record(disk, featureLevelRecord("share.version", 3))));
 
   test("a cluster of several brokers", () => refused("FOREIGN", "several brokers (1, 2)", (disk) => record(disk, {
     kind: "registerBroker",
