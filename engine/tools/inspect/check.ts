@@ -292,6 +292,7 @@ class DirectoryChecker {
       mayLoseSegments: false,
       mayHaveGaps: false,
       epochsMayLag: true,
+      mayKeepPresizedIndexes: true,
       checkSequences: false,
       isKnownFile: known,
     });

@@ -6,7 +6,7 @@ import type { Offset } from "../../core/model/offsets.ts";
 import { frameReason, walkBatches } from "./check_batches.ts";
 import type { BatchTools, CheckedBatch, Damage } from "./check_batches.ts";
 import type { CheckReport } from "./check_report.ts";
-import { SegmentIndexes } from "./check_segment_indexes.ts";
+import { SegmentIndexes, hasPresizedIndex } from "./check_segment_indexes.ts";
 import { LogContinuity } from "./check_state.ts";
 import { isUnwritten } from "./unwritten.ts";
 import { FileWindow } from "./check_window.ts";
@@ -43,6 +43,8 @@ export interface PartitionCheck {
   readonly mayHaveGaps: boolean;
   /** Unless the stop was clean, its last epochs stand in its batches only. */
   readonly epochsMayLag: boolean;
+  /** Even after a clean stop: Kafka 4.4 does not trim the last indexes of the metadata log. */
+  readonly mayKeepPresizedIndexes?: boolean;
   /** Whether the sequences of producers must run on without gaps. */
   readonly checkSequences: boolean;
   /** Names of other files that belong there, checked by somebody else. */
@@ -264,7 +266,8 @@ class PartitionChecker {
     const mayHaveTail = isLast && !this.#check.isClean;
     const isRebuilt = !this.#check.isClean && (isLast || this.#baseAfter(base) > this.#check.recoveryPoint);
     const source = { ...this.#check, isSwapping: this.#isSwapping };
-    const indexes = new SegmentIndexes(source, base, mayHaveTail, isRebuilt);
+    const isPresized = isLast && this.#check.mayKeepPresizedIndexes === true && hasPresizedIndex(source, base);
+    const indexes = new SegmentIndexes(source, base, mayHaveTail || isPresized, isRebuilt);
     const file = disk.file(path);
     let end = base;
     let isEndKnown = true;

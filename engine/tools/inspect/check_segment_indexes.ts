@@ -1,4 +1,6 @@
 import type { Disk } from "../../io/disk.ts";
+import { isZeros } from "../../core/base/zeros.ts";
+import { OFFSET_ENTRY_BYTES } from "../../storage/segment/offset_index.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { BATCH_HEADER_BYTES } from "../../core/model/record_batch.ts";
 import { OffsetIndexCheck, TimeIndexCheck, TxnIndexCheck } from "./check_indexes.ts";
@@ -99,6 +101,12 @@ export class SegmentIndexes {
     this.#times?.end();
     this.#aborted?.end();
   }
+}
+
+/** Whether the offset index ends with zeros, which no entry consists of. */
+export function hasPresizedIndex({ dir, disk }: SegmentSource, base: Offset): boolean {
+  const bytes = disk.readAll(segmentPath(dir, base, OFFSET_INDEX_SUFFIX));
+  return bytes !== null && bytes.length >= OFFSET_ENTRY_BYTES && isZeros(bytes.subarray(-OFFSET_ENTRY_BYTES));
 }
 
 /** Kafka pre-sizes active indexes to 10 MiB: more than an entry a batch cannot be real. */

@@ -260,6 +260,19 @@ describe("damage is told apart", () => {
     }
   });
 
+  test("indexes that Kafka 4.4 leaves pre-sized after a clean stop are fine in the metadata log only", () => {
+    const files = keepDirectories(goldenFiles("clean"), ["codec-none-0", "__cluster_metadata-0"]);
+    const presized = (dir: string) =>
+      Object.fromEntries([".index", ".timeindex"].map((suffix) => {
+        const path = `${dir}/00000000000000000000${suffix}`;
+        // The time index also lacks the entry that closes a segment.
+        const entries = files.get(path)!.subarray(0, suffix === ".index" ? undefined : -12);
+        return [path, new Uint8Array(Buffer.concat([entries], 24_000))];
+      }));
+    expect(after(files, presized("__cluster_metadata-0"))).toEqual([]);
+    expect(after(files, presized("codec-none-0"))).not.toEqual([]);
+  });
+
   test("missing, foreign and left-over files", () => {
     const dir = "codec-none-0";
     const base = `${dir}/00000000000000000000`;
