@@ -3,7 +3,10 @@ import { expect, test } from "bun:test";
 import { MemberState } from "../../../../../../engine/server/coordinators/group/streams/streams_member.ts";
 import { ErrorCode } from "../../../../../../engine/core/model/error_code.ts";
 import { parseGroupRecord } from "../../../../../../engine/server/coordinators/group/group_records.ts";
-import { groupEpochRecord } from "../../../../../../engine/server/coordinators/group/streams/streams_records.ts";
+import {
+  currentRecord,
+  groupEpochRecord,
+} from "../../../../../../engine/server/coordinators/group/streams/streams_records.ts";
 import { byKind, listTasks } from "../../../../../../engine/server/coordinators/group/streams/tasks.ts";
 import { GROUP, StreamsStage } from "./stage.ts";
 import { topologyOf } from "../../../../../support/group/streams/topologies.ts";
@@ -138,6 +141,17 @@ test("endpoints omit topics of which a member reads no partition", async () => {
   expect(endpoints).toEqual([
     { userEndpoint, activePartitions: [{ topic: "lines", partitions: [2, 3] }], standbyPartitions: [] },
   ]);
+});
+
+test("a warm-up task in a stored assignment is announced as a standby", async () => {
+  const before = stageWithLines();
+  await before.heartbeat({ ...JOINING, memberId: "m1", userEndpoint: { host: "one", port: 80 } });
+  const member = before.group!.member("m1")!;
+  const assigned = { ...member.assigned, active: new Map(), warmup: new Map([["0", new Map([[1, 0]])]]) };
+  const log = [...before.log, currentRecord(GROUP, { ...member, assigned })];
+  const stage = new StreamsStage(AT_ONCE, log, before.clock, before.topics);
+  const { endpoints } = await stage.heartbeat({ ...JOINING, memberId: "m2", endpointEpoch: -1 });
+  expect(endpoints).toMatchObject([{ standbyPartitions: [{ topic: "lines", partitions: [1] }] }]);
 });
 
 test("members learn of an endpoint that changes or is withdrawn", async () => {
