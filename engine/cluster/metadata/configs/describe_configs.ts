@@ -15,7 +15,7 @@ import {
   parseConfigValue,
 } from "../../../core/config/config_definition.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
-import { GROUP_CONFIGS } from "../../../core/config/group_config.ts";
+import { describedGroupConfigs } from "./group_configs.ts";
 import { topicNameInvalidReason } from "../../../core/model/topic_name.ts";
 import type { TopicConfigDefinition } from "../../../core/config/topic_config.ts";
 import { TOPIC_CONFIGS } from "../../../core/config/topic_config.ts";
@@ -216,7 +216,7 @@ function describeUnknown(name: string, synonyms: readonly ConfigSynonym[]): Desc
 
 /** A group's own values, and where it has none the broker's (KIP-848, KIP-932). */
 function describeGroup(config: BrokerConfig, own: ReadonlyMap<string, string>): DescribedConfig[] {
-  return [...GROUP_CONFIGS.values()].map((definition) => {
+  return describedGroupConfigs(config, own).map((definition) => {
     const { name, brokerDefault, fallback } = definition;
     const inherited = brokerDefault === null
       ? [{ name, value: fallback!, source: ConfigSource.DEFAULT }]
