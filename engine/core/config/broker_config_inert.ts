@@ -49,6 +49,7 @@ const definitions = (): readonly BrokerConfigDefinition[] => [
   define("group.coordinator.background.threads", "int", "2", "Threads for background work of the group coordinator.", { check: atLeast(1) }),
   define("group.coordinator.cached.buffer.max.bytes", "int", "1048588", "The largest write buffer that the group coordinator keeps.", { check: atLeast(524288), update: "cluster-wide" }),
   define("group.coordinator.threads", "int", "4", "Threads of the group coordinator.", { check: atLeast(1) }),
+  define("group.share.dlq.manager.class.name", "string", "org.apache.kafka.server.share.dlq.DefaultShareGroupDLQManager", "The Java class that writes dead letters.", { internal: true }),
   define("group.share.persister.class.name", "string", "org.apache.kafka.server.share.persister.DefaultStatePersister", "The Java class that stores the state of share groups.", { internal: true }),
   define("initial.broker.registration.timeout.ms", "int", "60000", "How long the first registration with the controller may take."),
   define("inter.broker.listener.name", "string", null, "The listener that brokers use among themselves."),
