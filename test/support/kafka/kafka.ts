@@ -169,12 +169,15 @@ export interface KafkaOptions {
 }
 
 /** Formats an empty directory: kraft.version 0 with a static voter. */
-export async function formatKafka(options: KafkaOptions & { readonly clusterId?: string }): Promise<void> {
+export async function formatKafka(
+  options: KafkaOptions & { readonly clusterId?: string; readonly release?: string },
+): Promise<void> {
   const file = `${options.dataDir}.format.properties`;
   mkdirSync(options.dataDir, { recursive: true });
   writeFileSync(file, serverProperties(options.dataDir, { client: 1, controller: 2 }, options.properties));
   const clusterId = options.clusterId ?? KAFKA_CLUSTER_ID;
-  await kafkaTool("kafka.tools.StorageTool", ["format", "-t", clusterId, "-c", file]);
+  const release = options.release === undefined ? [] : ["--release-version", options.release];
+  await kafkaTool("kafka.tools.StorageTool", ["format", "-t", clusterId, "-c", file, ...release]);
   rmSync(file);
 }
 

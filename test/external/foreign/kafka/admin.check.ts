@@ -44,7 +44,7 @@ beforeAll(async () => {
   if (WHY_NOT !== null) return;
   root = mkdtempSync(join(tmpdir(), "millrace-admin-"));
   const kafkaDir = join(root, "kafka");
-  await formatKafka({ dataDir: kafkaDir });
+  await formatKafka({ dataDir: kafkaDir, release: "4.3" }); // the feature levels of a new Millrace
   const properties = join(root, "server.properties");
   writeFileSync(properties, Object.entries(PROPERTIES).map(([name, value]) => `${name}=${value}\n`).join(""));
   const dataDir = join(root, "millrace");
