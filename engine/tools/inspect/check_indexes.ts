@@ -60,7 +60,7 @@ export class OffsetIndexCheck {
 
   #complain(message: string): void {
     const { path, severity } = this.#file;
-    this.#report.add(severity, path, message, this.#at, this.#at + OFFSET_ENTRY_BYTES);
+    this.#report.addOfEntry(severity, path, message, this.#at, this.#at + OFFSET_ENTRY_BYTES);
     this.#at += OFFSET_ENTRY_BYTES;
   }
 }
@@ -119,7 +119,7 @@ export class TimeIndexCheck {
 
   #complain(message: string): void {
     const { path, severity } = this.#file;
-    this.#report.add(severity, path, message, this.#at, this.#at + TIME_ENTRY_BYTES);
+    this.#report.addOfEntry(severity, path, message, this.#at, this.#at + TIME_ENTRY_BYTES);
     this.#at += TIME_ENTRY_BYTES;
   }
 }

@@ -19,10 +19,13 @@ export interface CheckProgress {
   readonly bytesTotal: number;
 }
 
+const ENTRIES_LISTED_MAX = 100;
+
 /** Collects what a check finds, and tells how far it is. */
 export class CheckReport {
   readonly problems: Problem[] = [];
   readonly #onProgress: (progress: CheckProgress) => void;
+  readonly #entryCounts = new Map<string, number>();
   #bytesDone = 0;
   bytesTotal = 0;
 
@@ -41,6 +44,14 @@ export class CheckReport {
   add(severity: Severity, path: string, message: string, start?: number, end?: number): void {
     const position = start === undefined || end === undefined ? {} : { position: { start, end } };
     this.problems.push({ severity, path, message, ...position });
+  }
+
+  /** An index can have a million wrong entries, and all of them have the same remedy. */
+  addOfEntry(severity: Severity, path: string, message: string, start: number, end: number): void {
+    const count = (this.#entryCounts.get(path) ?? 0) + 1;
+    this.#entryCounts.set(path, count);
+    if (count <= ENTRIES_LISTED_MAX) this.add(severity, path, message, start, end);
+    else if (count === ENTRIES_LISTED_MAX + 1) this.add(severity, path, "further wrong entries are not listed");
   }
 
   advance(path: string, bytes: number): void {
