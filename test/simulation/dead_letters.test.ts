@@ -4,6 +4,8 @@ import { planIncrementalAlterConfigs } from "../../engine/cluster/metadata/plans
 import { planUpdateFeatures } from "../../engine/cluster/metadata/plans/plan_features.ts";
 import { batchesIn, recordsOfBatch } from "../../engine/core/model/batch_run.ts";
 import { ErrorCode } from "../../engine/core/model/error_code.ts";
+import type { Offset } from "../../engine/core/model/offsets.ts";
+import { OriginalRecords } from "../../engine/server/coordinators/share/original_records.ts";
 import { Chance } from "../support/chance.ts";
 import { codecs, readBytes } from "../support/log_harness.ts";
 import { ACCEPT, REJECT, RELEASE, ShareMemberClient } from "../support/share/wire_shares.ts";
@@ -11,7 +13,7 @@ import type { Said } from "../support/share/wire_shares.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
 import { SHARE_PROPERTIES, joinShareGroup, shareOffsetsOf } from "./share_harness.ts";
 
-const [GROUP, BROKER] = [32, 4];
+const [GROUP, BROKER, TOPIC] = [32, 4, 2];
 const ENABLED = { "errors.deadletterqueue.group.enable": "true" };
 const NAME = "errors.deadletterqueue.topic.name";
 const COPY = { "errors.deadletterqueue.copy.record.enable": "true" };
@@ -192,6 +194,54 @@ test("records wait for a queue that is offline, also through a failover of their
   expect(stage.fetch()).toEqual([]);
   stage.untilStartAt(2);
   expect(stage.letters()).toMatchObject(["a", "b"].map((value) => ({ value, message: REJECTED })));
+});
+
+test("a record above the high watermark, as on a new leader, is not taken for a deleted one", () => {
+  const { harness } = new Stage(COPY, { replicas: [1, 3] });
+  harness.produce("t", "a");
+  const partition = harness.node(1).store!.partitions.find("t", 0)!;
+  const originals = new OriginalRecords(partition, harness.node(1).store!.clock, codecs);
+  harness.produce("t", "b", 0, 1);
+  expect([partition.highWatermark, partition.log.logEndOffset]).toEqual([1, 2] as Offset[]);
+  expect(() => harness.world.wait(originals.at(1 as Offset))).toThrow("OFFSET_NOT_AVAILABLE");
+  harness.until(() => partition.highWatermark === 2);
+  expect(text(harness.world.wait(originals.at(1 as Offset))!.value)).toBe("b");
+});
+
+test("a queue that is the group's source gets nothing", () => {
+  const stage = new Stage({ [NAME]: "t" });
+  stage.configure(BROKER, "", { "errors.deadletterqueue.topic.name.prefix": "" });
+  stage.configure(TOPIC, "t", ENABLED);
+  stage.reject(["a"]);
+  stage.untilStartAt(1);
+  expect(stage.harness.valuesAt(1, "t")).toEqual(["a"]);
+});
+
+test("a compacted queue gets the letters that have a key", () => {
+  const stage = new Stage(COPY);
+  stage.harness.createTopic("dlq.t", [[2]], { ...ENABLED, "cleanup.policy": "compact" });
+  for (const key of [Buffer.from("a"), null, Buffer.from("c")]) stage.harness.produce("t", { key, value: null });
+  expect(stage.fetch()).toEqual([0, 1, 2]);
+  stage.acknowledge([[0, 2, REJECT]]);
+  stage.untilStartAt(3);
+  expect(stage.letters().map(({ key }) => key)).toEqual(["a", "c"]);
+});
+
+test("letters that wait are a problem of the broker, and go to another queue", () => {
+  const stage = new Stage({ [NAME]: "dlq.off" });
+  const { harness } = stage;
+  harness.createTopic("dlq.off", [[2]], ENABLED);
+  harness.createTopic("dlq.t", [[3]], ENABLED);
+  harness.node(2).kill();
+  harness.until(() => harness.partition("dlq.off").leader < 0);
+  stage.reject(["a", "b"]);
+  harness.world.time.advance(60_000);
+  const { shares, store } = harness.node(1).broker!;
+  const isReported = () => store.problems.list(100).problems.some(({ kind }) => kind === "dead_letters_wait");
+  expect([shares.partitions.pendingDeadLetters, isReported()]).toEqual([2, true]);
+  stage.configure(GROUP, "g", { [NAME]: "dlq.t" });
+  stage.untilStartAt(2);
+  expect([stage.letters().length, shares.partitions.pendingDeadLetters, isReported()]).toEqual([2, 0, false]);
 });
 
 test("taking the queue away frees the records that wait for it", () => {

@@ -55,7 +55,7 @@ export class BrokerMetrics {
       await new GroupMetrics(page, allowed, ends).addAll(broker.groups, turn);
     }
     if (store.image.topic(SHARE_STATE_TOPIC.name) !== undefined) {
-      addDeadLetters(page, broker.shares.partitions.deadLetterCounts);
+      addDeadLetters(page, broker.shares.partitions);
     }
     const left = page.gauge("millrace_metrics_left_out", "Metrics omitted because there are too many");
     for (const [kind, { leftOut }] of Object.entries(allowed)) left.add(leftOut, { kind });

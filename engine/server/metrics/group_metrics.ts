@@ -2,7 +2,7 @@ import type { CommittedOffset } from "../coordinators/group/committed_offset.ts"
 import type { Group } from "../coordinators/group/group.ts";
 import type { GroupCoordinator } from "../coordinators/group/group_coordinator.ts";
 import type { OffsetStore } from "../coordinators/group/offset_store.ts";
-import type { DeadLetterCounts } from "../coordinators/share/dead_letter_writer.ts";
+import type { SharePartitions } from "../coordinators/share/share_partitions.ts";
 import type { Turn } from "../../io/async/turn.ts";
 import type { Allowance } from "./allowance.ts";
 import { encodeLabels } from "./exposition.ts";
@@ -106,7 +106,9 @@ export class GroupMetrics {
   }
 }
 
-export function addDeadLetters(page: Exposition, { dropped, retries, written }: DeadLetterCounts): void {
+export function addDeadLetters(page: Exposition, { deadLetterCounts, pendingDeadLetters }: SharePartitions): void {
+  const { dropped, retries, written } = deadLetterCounts;
+  page.gauge("millrace_dead_letter_pending", "Records that wait for their dead letter").add(pendingDeadLetters);
   const counter = (name: string, help: string) => page.counter(`millrace_dead_letter_${name}_total`, help);
   counter("records", "Records that share groups have written to dead-letter queues").add(written);
   counter("drops", "Records that were archived although their dead letter could not be written").add(dropped);

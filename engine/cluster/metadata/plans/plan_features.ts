@@ -5,7 +5,7 @@ import { featureLevelRecord } from "../image_records.ts";
 import type { Outcome, Plan, PlanContext } from "./plan.ts";
 import { DONE, refused } from "./plan.ts";
 import { hasElr, minIsrRecords } from "../eligible_leaders.ts";
-import { whyUnsupportedBy } from "../known_features.ts";
+import { QUORUM_FEATURE, whyUnsupportedBy } from "../known_features.ts";
 import {
   ELR_FEATURE,
   ELR_METADATA_VERSION_MIN,
@@ -59,6 +59,7 @@ function updateRefusal(image: MetadataImage, update: FeatureUpdate, version: num
   }
   if (level < 0) return "A feature version cannot be less than 0.";
   const served = SERVED_FEATURES.get(feature);
+  if (feature === QUORUM_FEATURE.name) return "A single node has no quorum to change: name the other features.";
   if (served === undefined) return "This broker does not support the feature.";
   if (level < served.min || level > served.max) {
     return `This broker supports the versions ${served.min}-${served.max}.`;

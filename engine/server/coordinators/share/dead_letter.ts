@@ -40,9 +40,11 @@ export function deadLetterTopicOf(image: MetadataImage, config: BrokerConfig, gr
 }
 
 /** Whoever may configure a group chooses the name, so the topic and the broker must both allow the write. */
-export function destinationOf(image: MetadataImage, config: BrokerConfig, groupId: string): Destination {
+export function destinationOf(image: MetadataImage, config: BrokerConfig, source: LetterSource): Destination {
+  const { groupId } = source;
   const name = deadLetterTopicOf(image, config, groupId);
   if (name === null) return refused("the group no longer has a dead-letter queue");
+  if (name === source.topic) return refused(`the group reads ${name}, so its letters would return for ever`);
   const prefix = config.text("errors.deadletterqueue.topic.name.prefix") ?? "";
   if (name.startsWith("__")) return refused(`the name ${name} is reserved for internal topics`);
   if (!name.startsWith(prefix)) {

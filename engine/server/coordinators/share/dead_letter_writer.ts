@@ -5,6 +5,7 @@ import { DEAD_LETTER_TOPIC_CONFIG } from "../../../core/config/dead_letter_confi
 import { ErrorCode, isRetriable } from "../../../core/model/error_code.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
 import type { Offset } from "../../../core/model/offsets.ts";
+import type { Problem } from "../../../core/model/problem.ts";
 import { BATCH_HEADER_BYTES } from "../../../core/model/record_batch.ts";
 import { plainBatch, sizeOfRecord } from "../../../core/model/records.ts";
 import type { RecordInput } from "../../../core/model/records.ts";
@@ -30,6 +31,8 @@ export interface DeadLetterOptions extends ShareCoordinatorOptions {
   readonly groupId: string;
   readonly partition: Partition;
   readonly counts: DeadLetterCounts;
+  /** A writer is in this set while it has letters to write. */
+  readonly busy: Set<DeadLetterWriter>;
   /** These ranges need nothing more. It must not call `add` before it returns. */
   readonly onDone: (ranges: readonly DeadRange[]) => void;
 }
@@ -39,6 +42,8 @@ const BATCH_BYTES = 1024 * 1024;
 const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [100, 10_000];
 /** Repeated at most this often for one share partition, because every record can cause a line. */
 const LOG_INTERVAL_MS = 10_000;
+/** Longer than a failover of the queue's leader. */
+const PROBLEM_AFTER_MS = 30_000;
 
 /**
  * DeadLetterWriter: writes the dead letters of one share partition, in order and at least once. One batch is in flight.
@@ -53,6 +58,7 @@ export class DeadLetterWriter {
   readonly #lifetime: Lifetime;
   readonly #waiting: DeadRange[] = [];
   #loggedMs = -Infinity;
+  #failure: { readonly sinceMs: number; readonly reason: string } | null = null;
 
   constructor(options: DeadLetterOptions) {
     const { clock, groupId, partition } = options;
@@ -65,18 +71,33 @@ export class DeadLetterWriter {
     return this.#waiting.length === 0;
   }
 
+  get pendingCount(): number {
+    return this.#waiting.reduce((sum, { first, last }) => sum + last - first + 1, 0);
+  }
+
+  get problem(): Problem | null {
+    const [failure, { groupId, partition, topic }] = [this.#failure, this.#source];
+    if (failure === null || this.#options.clock.monotonicMs() - failure.sinceMs < PROBLEM_AFTER_MS) return null;
+    const advice = "repair the queue, or name another in the group's errors.deadletterqueue.topic.name";
+    const reason = `the dead letters of group ${groupId} cannot be written (${failure.reason}): ${advice}`;
+    return { kind: "dead_letters_wait", reason, topic, partition };
+  }
+
   add(ranges: readonly DeadRange[]): void {
     const wasIdle = this.isIdle;
     for (const range of ranges) this.#waiting.push(range);
-    if (wasIdle && !this.isIdle) void this.#run();
+    if (!wasIdle || this.isIdle) return;
+    this.#options.busy.add(this);
+    void this.#run();
   }
 
   stop(): void {
     this.#lifetime.stop();
+    this.#options.busy.delete(this);
   }
 
   async #run(): Promise<void> {
-    const { counts, onDone } = this.#options;
+    const { busy, clock, counts, onDone } = this.#options;
     for (let pauseMs = PAUSE_MS_MIN; !this.#lifetime.isStopped;) {
       let count: number;
       try {
@@ -84,26 +105,27 @@ export class DeadLetterWriter {
       } catch (error) {
         if (!(error instanceof KafkaError)) throw error;
         counts.retries++;
+        this.#failure = { sinceMs: this.#failure?.sinceMs ?? clock.monotonicMs(), reason: error.message };
         this.#log("warn", "dead letters could not be written; retrying", error.message);
         await this.#lifetime.sleep(pauseMs);
         pauseMs = nextBackoffMs(pauseMs, PAUSE_MS_MIN, PAUSE_MS_MAX);
         continue;
       }
-      pauseMs = PAUSE_MS_MIN;
+      [pauseMs, this.#failure] = [PAUSE_MS_MIN, null];
       if (this.#lifetime.isStopped) return;
       onDone(this.#take(count));
-      if (this.isIdle) return;
+      if (this.isIdle) return void busy.delete(this);
     }
   }
 
   /** Resolves to the number of waiting records that are dealt with. Rejects with KafkaError to be called again. */
   async #writeSome(): Promise<number> {
-    const { counts, groupId, store } = this.#options;
-    let destination = destinationOf(store.image, store.config, groupId);
+    const { counts, store } = this.#options;
+    let destination = destinationOf(store.image, store.config, this.#source);
     if (destination.kind === "create") {
       const refusal = await this.#create(destination.name);
       if (refusal !== null) return this.#drop(Infinity, refusal);
-      destination = destinationOf(store.image, store.config, groupId);
+      destination = destinationOf(store.image, store.config, this.#source);
     }
     if (destination.kind === "refused") return this.#drop(Infinity, destination.reason);
     if (destination.kind === "create") throw partitionError(destination.name, 0, ErrorCode.LEADER_NOT_AVAILABLE);
@@ -138,7 +160,8 @@ export class DeadLetterWriter {
   /** The first waiting records, as many as fit into one batch of the topic. */
   async #nextLetters(topic: TopicImage, copiesRecords: boolean): Promise<RecordInput[]> {
     const { clock, codecs, partition, store } = this.#options;
-    const room = store.config.logConfig(ownTopicConfigs(store.image, topic)).maxMessageBytes - BATCH_HEADER_BYTES;
+    const { cleanupPolicy, maxMessageBytes } = store.config.logConfig(ownTopicConfigs(store.image, topic));
+    const [room, needsKeys] = [maxMessageBytes - BATCH_HEADER_BYTES, cleanupPolicy.includes("compact")];
     const originals = copiesRecords ? new OriginalRecords(partition, clock, codecs) : null;
     const letters: RecordInput[] = [];
     let bytes = 0;
@@ -147,6 +170,8 @@ export class DeadLetterWriter {
         let letter = deadLetter(this.#source, range, offset, originals && (await originals.at(offset)));
         // The headers still say where the record is.
         if (sizeOfRecord(letter, 0) > room) letter = deadLetter(this.#source, range, offset, null);
+        // The topic rejects a whole batch for one letter without a key.
+        if (needsKeys && letters.length > 0 && (letter.key === null) !== (letters[0]!.key === null)) return letters;
         bytes += sizeOfRecord(letter, letters.length);
         if (letters.length > 0 && bytes > Math.min(room, BATCH_BYTES)) return letters;
         if (letters.push(letter) === LETTERS_PER_BATCH) return letters;
@@ -169,8 +194,7 @@ export class DeadLetterWriter {
   }
 
   #drop(countMax: number, reason: string): number {
-    const waiting = this.#waiting.reduce((sum, { first, last }) => sum + last - first + 1, 0);
-    const count = Math.min(countMax, waiting);
+    const count = Math.min(countMax, this.pendingCount);
     this.#options.counts.dropped += count;
     this.#log("error", "a share group archived records without writing them to its dead-letter queue", reason);
     return count;

@@ -36,6 +36,10 @@ export class OriginalRecords {
   /** Null: the record is gone or corrupt. Rejects with KafkaError if a later read may succeed. */
   async at(offset: Offset): Promise<StoredRecord | null> {
     if (offset < this.#first || offset > this.#last) {
+      const { highWatermark, index, log, topic } = this.#partition;
+      // A new leader's high watermark can be below records that its predecessor has delivered.
+      const isAhead = offset >= highWatermark && offset < log.logEndOffset;
+      if (isAhead) throw partitionError(topic, index, ErrorCode.OFFSET_NOT_AVAILABLE);
       [this.#first, this.#last, this.#records] = [offset, offset, new Map()];
       try {
         await this.#load(offset);

@@ -30,17 +30,23 @@ export class SharePartitions {
   readonly #options: SharePartitionsOptions;
   readonly #byKey = new Map<string, SharePartition>();
   readonly #byGroup = new SetMap<string, SharePartition>();
+  readonly #busyWriters = new Set<DeadLetterWriter>();
   readonly #cancels: Cancel[];
 
   constructor(options: SharePartitionsOptions) {
     this.#options = options;
     this.#cancels = [
       options.coordinator.onReset((key) => this.#byKey.get(shareKeyText(key))?.retire()),
+      options.store.problems.add(() => [...this.#busyWriters].flatMap(({ problem }) => problem ?? [])),
     ];
   }
 
   get size(): number {
     return this.#byKey.size;
+  }
+
+  get pendingDeadLetters(): number {
+    return this.#busyWriters.values().reduce((sum, { pendingCount }) => sum + pendingCount, 0);
   }
 
   stop(): void {
@@ -70,8 +76,8 @@ export class SharePartitions {
       persister: states,
       rules: this.#rulesFor(key.groupId),
       newDeadLetterWriter: (onDone) => {
-        const counts = this.deadLetterCounts;
-        return new DeadLetterWriter({ ...this.#options, groupId: key.groupId, partition, counts, onDone });
+        const [counts, busy] = [this.deadLetterCounts, this.#busyWriters];
+        return new DeadLetterWriter({ ...this.#options, groupId: key.groupId, partition, counts, busy, onDone });
       },
       onGone: () => {
         cancel();
