@@ -427,6 +427,8 @@ function isRetriable(error: unknown): boolean {
     error instanceof KafkaError &&
     (error.errorCode === ErrorCode.DUPLICATE_BROKER_REGISTRATION ||
       error.errorCode === ErrorCode.REQUEST_TIMED_OUT ||
+      // A new controller denies all but super users until it has committed metadata.
+      error.errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED ||
       error.errorCode === ErrorCode.NOT_CONTROLLER)
   );
 }
