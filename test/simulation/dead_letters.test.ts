@@ -208,6 +208,43 @@ test("a record above the high watermark, as on a new leader, is not taken for a 
   expect(text(harness.world.wait(originals.at(1 as Offset))!.value)).toBe("b");
 });
 
+test("a value that has rotted since its delivery is not copied", () => {
+  const stage = new Stage(COPY);
+  const { harness } = stage;
+  harness.createTopic("dlq.t", [[2]], ENABLED);
+  for (const value of ["rots", "stays"]) harness.produce("t", value);
+  expect(stage.fetch()).toEqual([0, 1]);
+  const log = harness.logAt(1, "t");
+  const at = Buffer.from(readBytes(log, 0, log.stableOffset)).indexOf("rots");
+  harness.node(1).disk.flip(`${log.dir}/00000000000000000000.log`, at, 1);
+  expect(stage.acknowledge([[0, 1, REJECT]])).toEqual([0]);
+  stage.untilStartAt(2);
+  expect(stage.letters()).toMatchObject([
+    { offset: "0", value: null },
+    { offset: "1", value: "stays" },
+  ]);
+});
+
+test("a record that is deleted while it waits for the queue gets a letter without its value", () => {
+  const stage = new Stage(COPY);
+  const { harness } = stage;
+  harness.createTopic("dlq.t", [[2]], ENABLED);
+  harness.node(2).kill();
+  harness.until(() => harness.partition("dlq.t").leader < 0);
+  stage.reject(["deleted"]);
+  stage.reject(["kept"]);
+  harness
+    .node(1)
+    .store!.partitions.find("t", 0)!
+    .log.deleteRecordsBefore(1 as Offset);
+  harness.world.wait(harness.node(2).start());
+  stage.untilStartAt(2);
+  expect(stage.letters()).toMatchObject([
+    { offset: "0", value: null },
+    { offset: "1", value: "kept" },
+  ]);
+});
+
 test("a queue that is the group's source gets nothing", () => {
   const stage = new Stage({ [NAME]: "t" });
   stage.configure(BROKER, "", { "errors.deadletterqueue.topic.name.prefix": "" });

@@ -40,8 +40,6 @@ export interface DeadLetterOptions extends ShareCoordinatorOptions {
 const LETTERS_PER_BATCH = 500;
 const BATCH_BYTES = 1024 * 1024;
 const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [100, 10_000];
-/** Repeated at most this often for one share partition, because every record can cause a line. */
-const LOG_INTERVAL_MS = 10_000;
 /** Longer than a failover of the queue's leader. */
 const PROBLEM_AFTER_MS = 30_000;
 
@@ -57,7 +55,6 @@ export class DeadLetterWriter {
   readonly #source: LetterSource;
   readonly #lifetime: Lifetime;
   readonly #waiting: DeadRange[] = [];
-  #loggedMs = -Infinity;
   #failure: { readonly sinceMs: number; readonly reason: string } | null = null;
 
   constructor(options: DeadLetterOptions) {
@@ -215,10 +212,8 @@ export class DeadLetterWriter {
   }
 
   #log(level: "warn" | "error", text: string, reason: string): void {
-    const { clock, logger } = this.#options;
-    if (clock.monotonicMs() - this.#loggedMs < LOG_INTERVAL_MS || this.#lifetime.isStopped) return;
-    this.#loggedMs = clock.monotonicMs();
+    if (this.#lifetime.isStopped) return;
     const { groupId: group, partition, topic } = this.#source;
-    logger[level](text, { group, topic, partition, offset: this.#waiting[0]!.first, reason });
+    this.#options.logger[level](text, { group, topic, partition, offset: this.#waiting[0]!.first, reason });
   }
 }

@@ -58,6 +58,8 @@ export class OriginalRecords {
     }
     const [span] = batchesIn(bytes, 0, bytes.length);
     if (span === undefined) return;
+    // The letter gets a new CRC, which would vouch for rotted bytes.
+    if (scans().crc32c(bytes, span.start + batch.ATTRIBUTES_AT, span.end) !== batch.crcOf(bytes, span.start)) return;
     this.#last = batch.lastOffsetOf(bytes, span.start);
     const packed = packedRecordsOf(bytes, span);
     if (packed === null) return;
