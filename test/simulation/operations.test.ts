@@ -1,6 +1,7 @@
 /** Ordinary operations at an awkward moment. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { deleteRecordsRequest, deleteRecordsResponse } from "../../engine/core/wire/api/21_delete_records.ts";
+import { Log } from "../../engine/storage/log/log.ts";
 import { Chance } from "../support/chance.ts";
 import { configure } from "./actors/admin.ts";
 import { Caller } from "./actors/caller.ts";
@@ -14,6 +15,17 @@ test("a partition that is offline while min.insync.replicas changes gets its lea
   harness.world.wait(configure(new Caller(harness.world, "admin", ["n1"]), "t", "min.insync.replicas", "2"));
   harness.world.wait(harness.node(2).start());
   expect(harness.produce("t", "next")).toMatchObject({ errorCode: 0, baseOffset: 1 });
+});
+
+test("a replica with many segments is read in slices before it opens at a start", () => {
+  const harness = new ClusterHarness(5, 3, {}, { tuning: { logs: { thresholds: { manySegments: 5 } } } });
+  harness.createTopic("t", [[1, 2]], { "internal.segment.bytes": "100" });
+  for (let index = 0; index < 10; index++) harness.produce("t", `value ${index}`);
+  using open = spyOn(Log, "open");
+  harness.restart(2);
+  const previews = open.mock.calls.filter(([{ topic }]) => topic === "t").map(([{ preview }]) => preview);
+  expect(previews.map((one) => [one?.ends.size, one?.files !== undefined])).toEqual([[9, true]]);
+  harness.untilIsr("t", [1, 2]);
 });
 
 test("a first segment that compaction has emptied keeps the log start offset over a crash", () => {

@@ -3,7 +3,7 @@ import { Turn } from "../../io/async/turn.ts";
 import type { Clock } from "../../io/clock.ts";
 import { METADATA_TURN_MS } from "../metadata/slices.ts";
 
-/** Does a bounded amount of work for each item that it yields. */
+/** Does a bounded amount of work for each item that it yields. If that is a promise, it waits for it. */
 export type Job = Iterator<unknown>;
 
 /**
@@ -16,6 +16,9 @@ export class Backlog {
   readonly #clock: Clock;
   readonly #turnSteps: number;
   #jobs: Job[] = [];
+  /** Jobs that wait for a promise. */
+  #parkedCount = 0;
+  #isTurnDue = false;
   /** Null while there is nothing to do. */
   #drained: PromiseWithResolvers<void> | null = null;
   #isStopped = false;
@@ -34,9 +37,8 @@ export class Backlog {
   add(job: Job): void {
     if (this.#isStopped) return;
     this.#jobs.push(job);
-    if (this.#drained !== null) return;
-    this.#drained = Promise.withResolvers();
-    this.#takeTurn();
+    this.#drained ??= Promise.withResolvers();
+    if (!this.#isTurnDue) this.#takeTurn();
   }
 
   /** Drops the jobs that are left. */
@@ -47,15 +49,29 @@ export class Backlog {
 
   #takeTurn(): void {
     const turn = new Turn(this.#clock, METADATA_TURN_MS);
+    this.#isTurnDue = true;
     try {
       for (let steps = 0; this.#jobs.length > 0 && steps < this.#turnSteps && !turn.isOver; steps++) {
         const job = this.#jobs.at(-1)!;
+        const { done, value } = job.next();
+        const waits = value instanceof Promise;
         // The job may have added another.
-        if (job.next().done === true) this.#jobs.splice(this.#jobs.lastIndexOf(job), 1);
+        if (done === true || waits) this.#jobs.splice(this.#jobs.lastIndexOf(job), 1);
+        if (waits) void this.#park(job, value);
       }
     } finally {
       this.#continue();
     }
+  }
+
+  async #park(job: Job, awaited: Promise<unknown>): Promise<void> {
+    this.#parkedCount++;
+    await awaited;
+    this.#parkedCount--;
+    if (!this.#isStopped) this.#jobs.push(job);
+    if (this.#isTurnDue) return;
+    this.#isTurnDue = true;
+    this.#continue();
   }
 
   #continue(): void {
@@ -63,6 +79,8 @@ export class Backlog {
       probe("replicas wait in the backlog");
       return this.#clock.atEndOfTick(() => this.#takeTurn());
     }
+    this.#isTurnDue = false;
+    if (this.#parkedCount > 0) return;
     this.#drained!.resolve();
     this.#drained = null;
   }

@@ -175,6 +175,9 @@ export class ServedTopics {
   }
 
   *#openAtStart(): Job {
+    // This node already takes part in the quorum, which a long log that opens in one turn would hold up.
+    yield* this.#each(this.#image.topics(), ({ name, partitions }, index) =>
+      partitions[index]!.replicas.length > 1 && this.#options.directory.openIfLong(name, index));
     yield* this.#openReplicasOf(this.#image.topics());
     this.#atStart = null;
   }
@@ -235,20 +238,19 @@ export class ServedTopics {
   /** Visits partitions as they are in the image of the moment. `indexesOf` absent: all. */
   *#each(
     topics: Iterable<TopicImage>,
-    visit: (topic: TopicImage, index: number) => void,
+    visit: (topic: TopicImage, index: number) => unknown,
     indexesOf = ({ partitions }: TopicImage): Iterable<number> => partitions.keys(),
-  ): Generator<void> {
+  ): Generator<unknown> {
     for (const known of topics) {
       for (const index of indexesOf(known)) {
         const topic = this.#image.topicById(known.id);
         if (topic?.partitions[index] === undefined) break;
-        visit(topic, index);
-        yield;
+        yield visit(topic, index);
       }
     }
   }
 
-  #openReplicasOf(topics: Iterable<TopicImage>): Generator<void> {
+  #openReplicasOf(topics: Iterable<TopicImage>): Generator<unknown> {
     return this.#each(topics, (topic, index) => this.#openReplica(topic, index));
   }
 

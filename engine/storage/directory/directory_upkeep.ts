@@ -14,7 +14,7 @@ import type { Log } from "../log/log.ts";
 import { CLEANER_SETTINGS_DEFAULTS } from "../cleaner/log_cleaner.ts";
 import type { CleanerSettings } from "../cleaner/log_cleaner.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
-import { readSegmentEnds } from "./long_logs.ts";
+import { previewSteps } from "./long_logs.ts";
 import type { UnopenedLog } from "./long_logs.ts";
 import type { OpenLogs } from "./open_logs.ts";
 import { recoverySummary } from "./recovery_summary.ts";
@@ -131,6 +131,7 @@ export class DirectoryUpkeep {
   readonly #running = new Map<string, Promise<void>>();
   /** Per log: its written offset when its indexes were last saved. */
   readonly #saved = new WeakMap<Log, Offset>();
+  readonly #opening = new Map<UpkeepEntry, Promise<void>>();
   #source: PartitionSource | null = null;
   /** By pass, since it last began. */
   readonly #failures = new Map<string, Problem[]>();
@@ -396,19 +397,25 @@ export class DirectoryUpkeep {
 
   /** Those of a clean stop. Retention and the scrub, too, would take long over the files of a closed one. */
   #openLongLogs(): Promise<void> {
-    const openIfLong = (entry: UpkeepEntry): unknown => entry.needsRecovery || this.#openIfLong(entry);
+    const openIfLong = (entry: UpkeepEntry): unknown => entry.needsRecovery || this.openIfLong(entry);
     return this.#work.run(this.#options.entries(), openIfLong, RECOVERY_PAUSE_MS);
   }
 
-  /** Null: it is not a closed log with many segments. */
-  #openIfLong(entry: UpkeepEntry): Promise<void> | null {
-    const { checkpoints, dirOf, environment, isCurrent } = this.#options;
+  /** Opens a closed log with many segments in slices. Returns null for any other log. */
+  openIfLong(entry: UpkeepEntry): Promise<void> | null {
+    const { checkpoints, dirOf, environment } = this.#options;
+    if (this.#opening.has(entry)) return this.#opening.get(entry)!;
     // A segment has at least one offset.
     if (checkpoints.of(entry.topic, entry.partition).recoveryPoint < environment.thresholds.manySegments) return null;
-    return readSegmentEnds(entry, dirOf(entry), environment, this.#work)?.then(() => {
-      if (!this.#isStopped && isCurrent(entry)) this.#opened(entry);
-      entry.segmentEnds = null;
-    }) ?? null;
+    const steps = this.#isStopped ? null : previewSteps(entry, dirOf(entry), environment);
+    if (steps === null) return null;
+    const opening = this.#work.run(steps, ignore).then(() => {
+      this.#opening.delete(entry);
+      if (!this.#isStopped && this.#options.isCurrent(entry)) this.#opened(entry);
+      entry.preview = null;
+    });
+    this.#opening.set(entry, opening);
+    return opening;
   }
 
   /** Opens what an unclean stop left behind, one after the other, and tells what that came to. */
@@ -418,7 +425,7 @@ export class DirectoryUpkeep {
     if (unclean.length === 0) return;
     const startedMs = clock.monotonicMs();
     const recover = (entry: UpkeepEntry): unknown =>
-      entry.needsRecovery && (this.#openIfLong(entry) ?? this.#opened(entry));
+      entry.needsRecovery && (this.openIfLong(entry) ?? this.#opened(entry));
     await this.#work.run(unclean, recover, RECOVERY_PAUSE_MS);
     const tookMs = Math.round(clock.monotonicMs() - startedMs);
     logger.info("logs recovered", { ...recoverySummary(unclean), tookMs });

@@ -364,6 +364,11 @@ export class LogDirectories {
     return this.#find(topic, partition)?.directory.findLog(topic, partition) ?? null;
   }
 
+  /** See DirectoryUpkeep.openIfLong. */
+  openIfLong(topic: string, partition: number): Promise<void> | null {
+    return this.#find(topic, partition)?.directory.openIfLong(topic, partition) ?? null;
+  }
+
   /** See LogCleaner.compact. */
   compact(log: Log): Promise<boolean> {
     return this.#homeOf(log.topic, log.partition).cleaner.compact(log);

@@ -386,10 +386,16 @@ export class LogDirectory {
     }
   }
 
+  /** See DirectoryUpkeep.openIfLong. */
+  openIfLong(topic: string, partition: number): Promise<void> | null {
+    const entry = this.#entries.find(topic, partition);
+    return entry && this.#upkeep.openIfLong(entry);
+  }
+
   #open(topic: string, partition: number, topicId: Uuid, config: LogConfig): Log {
     let entry = this.#entries.find(topic, partition);
-    const segmentEnds = entry?.segmentEnds ?? undefined;
-    if (entry !== null) entry.segmentEnds = null;
+    const preview = entry?.preview ?? undefined;
+    if (entry !== null) entry.preview = null;
     // The checkpoints forget a deleted topic before its name is used again, so a foreign topic id is a loss, too.
     const { highWatermark, recoveryPoint } = this.#checkpoints.of(topic, partition);
     const hadRecords = entry !== null && Math.max(highWatermark ?? 0, recoveryPoint) > 0;
@@ -404,7 +410,7 @@ export class LogDirectory {
       topicId,
       config,
       runEnd: this.#runEndOf(entry),
-      segmentEnds: entry === null ? undefined : segmentEnds,
+      preview: entry === null ? undefined : preview,
       ...this.#checkpoints.of(topic, partition),
       ...(this.#environment.hasPeers && entry?.isStranger === false && {
         compactedBelow: this.#checkpoints.compactedBelow(topic, partition),

@@ -10,7 +10,7 @@ export interface PartitionEntry {
   /** The last stop was unclean and the log was not opened since. */
   needsRecovery: boolean;
   outlook: UpkeepEntry["outlook"];
-  segmentEnds: UpkeepEntry["segmentEnds"];
+  preview: UpkeepEntry["preview"];
   /** Why it could not be opened when that was last tried. */
   failure: Error | null;
   /** In `partition.metadata`, if that was read since the log was last opened. */
@@ -67,7 +67,7 @@ const NEW_ENTRY = {
   log: null,
   needsRecovery: false,
   outlook: null,
-  segmentEnds: null,
+  preview: null,
   failure: null,
   foundTopicId: null,
   isStranger: false,

@@ -21,7 +21,7 @@ import { LogCore } from "./log_core.ts";
 import { LogDamage } from "./log_damage.ts";
 import { LogFront } from "./log_front.ts";
 import { LogRetention } from "./log_retention.ts";
-import type { SegmentEnds } from "./log_survey.ts";
+import type { LogPreview } from "./log_survey.ts";
 import { LogTiering } from "./log_tiering.ts";
 import { LogUpkeep } from "./log_upkeep.ts";
 import type { ReplicaCheckpoints } from "./log_parts.ts";
@@ -61,8 +61,8 @@ export interface LogOptions {
   readonly evidence?: Evidence;
   /** Everything below it is known to be on the device. Absent: this process wrote the files, and saw no fsync fail. */
   readonly fsyncedOffset?: number;
-  /** Read shortly before, so that opening need not visit these sealed segments. */
-  readonly segmentEnds?: SegmentEnds | undefined;
+  /** Read shortly before, so that opening need not visit every sealed segment. */
+  readonly preview?: LogPreview | undefined;
   /** A compaction went over it, whatever its config says today. */
   readonly wasCompacted?: boolean;
   /** Compaction has left no gap from this offset on, as far as its checkpoint tells. Absent: not known. */

@@ -8,6 +8,7 @@ import { OFFSET_ENTRY_BYTES, entryOffset, entryPosition } from "../segment/offse
 import { LOG_SUFFIX, OFFSET_INDEX_SUFFIX, segmentFileName, segmentPath } from "../segment/segment_names.ts";
 import { BatchSearch } from "./batch_search.ts";
 import type { Evidence, ScannedLog } from "./verdict.ts";
+import type { NamedFile } from "../segment/segment_names.ts";
 
 export interface SegmentNames {
   /** The base offsets of the segments, ascending. */
@@ -24,8 +25,13 @@ export interface SegmentEnd {
   readonly endOffset: number;
 }
 
-/** By base offset. */
-export type SegmentEnds = ReadonlyMap<Offset, SegmentEnd>;
+/** What was read of a closed log just before it opens. */
+export interface LogPreview {
+  /** Of sealed segments, by base offset. */
+  readonly ends: ReadonlyMap<Offset, SegmentEnd>;
+  /** Absent: the listing is unfinished. */
+  readonly files?: NamedFile[];
+}
 
 interface LogFolder {
   readonly disk: Disk;
@@ -34,8 +40,7 @@ interface LogFolder {
 }
 
 export interface SurveyedLog extends SegmentNames, LogFolder {
-  /** Those that were read already. */
-  readonly segmentEnds?: SegmentEnds | undefined;
+  readonly preview?: LogPreview | undefined;
   /** Compaction may have left gaps between offsets. */
   readonly isCompacted: boolean;
 }
@@ -106,7 +111,7 @@ export function* missingParts(log: SurveyedLog, evidence: Evidence): Generator<S
     if (orphans.has(baseOffset))
       yield { baseOffset, position: 0, endOffset: baseOffset, reason: "the file is missing" };
     if (nextBase === undefined || orphans.has(baseOffset)) continue;
-    const end = log.segmentEnds?.get(baseOffset) ?? readSegmentEnd(log, baseOffset);
+    const end = log.preview?.ends.get(baseOffset) ?? readSegmentEnd(log, baseOffset);
     if (end !== null && (log.isCompacted || end.endOffset >= upTo)) continue;
     const path = segmentPath(log.dir, baseOffset, LOG_SUFFIX);
     const stop = withFile(log.disk, path, (file) => cutIn(log, file, baseOffset, upTo));

@@ -29,7 +29,7 @@ import { SEGMENT_OPENINGS } from "./segment_opening.ts";
 import type { SegmentOpening } from "./segment_opening.ts";
 import { rebuildSegment, startRebuild } from "./segment_recovery.ts";
 import { MISSING_SEGMENT, missingParts, surveyBreak } from "./log_survey.ts";
-import type { SegmentEnds, SegmentNames, Stop, SurveyedLog } from "./log_survey.ts";
+import type { LogPreview, SegmentNames, Stop, SurveyedLog } from "./log_survey.ts";
 import { rewriteSegment } from "./unwritten_pages.ts";
 import { LogDamaged, verdictOn } from "./verdict.ts";
 import type { Evidence } from "./verdict.ts";
@@ -55,7 +55,7 @@ export interface RecoveryOptions {
   /** See LogOptions. */
   readonly evidence?: Evidence;
   readonly fsyncedOffset?: number;
-  readonly segmentEnds?: SegmentEnds | undefined;
+  readonly preview?: LogPreview | undefined;
 }
 
 /** What opening found and did; plain data for the log lines of the caller. */
@@ -157,7 +157,7 @@ class LogRecovery {
   constructor(options: RecoveryOptions) {
     this.#options = options;
     const { disk, producerExpirationMs } = options.environment;
-    this.#listing = settleFiles(disk, options.dir, (names) => this.#requireSegments(names));
+    this.#listing = settleFiles(disk, options.dir, (names) => this.#requireSegments(names), options.preview?.files);
     this.#notes.push(...this.#listing.notes);
     this.#namesChanged = this.#listing.changed;
     this.#producers = new ProducerState(producerExpirationMs);
@@ -219,8 +219,8 @@ class LogRecovery {
   }
 
   #requireSegments(names: SegmentNames): void {
-    const { dir, environment: { disk, scanner }, evidence, isCompacted, segmentEnds } = this.#options;
-    this.#surveyed = { ...names, disk, scanner, dir, isCompacted, segmentEnds };
+    const { dir, environment: { disk, scanner }, evidence, isCompacted, preview } = this.#options;
+    this.#surveyed = { ...names, disk, scanner, dir, isCompacted, preview };
     const [stop] = evidence === undefined ? [] : missingParts(this.#surveyed, evidence);
     if (stop !== undefined) this.#requireUndamaged(stop.endOffset, stop);
   }
@@ -338,11 +338,12 @@ class LogRecovery {
   #takeSealed(listing: SegmentListing, nextOffset: Offset): SealedSegment {
     const { disk, indexCache } = this.#options.environment;
     const files = new SegmentFiles(disk, this.#options.dir, listing.baseOffset);
+    const end = this.#options.preview?.ends.get(listing.baseOffset);
     return new SealedSegment({
       files,
       cache: indexCache,
       nextOffset,
-      sizeBytes: this.#options.segmentEnds?.get(listing.baseOffset)?.sizeBytes ?? disk.fileSize(this.#logPath(listing)),
+      sizeBytes: end?.sizeBytes ?? disk.fileSize(this.#logPath(listing)),
       hasTxnIndex: listing.hasTxnIndex,
     });
   }

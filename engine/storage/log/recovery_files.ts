@@ -13,7 +13,7 @@ import {
   parseSegmentFileName,
   segmentPath,
 } from "../segment/segment_names.ts";
-import type { SegmentFileKind, SegmentFileName } from "../segment/segment_names.ts";
+import type { NamedFile, SegmentFileKind } from "../segment/segment_names.ts";
 import type { SegmentNames } from "./log_survey.ts";
 
 /** One segment as its files' names tell of it. */
@@ -35,10 +35,6 @@ export interface LogListing {
   readonly notes: readonly string[];
 }
 
-interface NamedFile extends SegmentFileName {
-  readonly name: string;
-}
-
 /**
  * Settles what an interrupted deletion or compaction left behind, and lists what is there:
  *
@@ -49,13 +45,19 @@ interface NamedFile extends SegmentFileName {
  *  D  an index without its log: removed
  *
  * `inspect` runs before D, and may throw: such an index can be the only trace of a lost segment.
+ * `listed`: the files, if the caller has just listed them.
  */
-export function settleFiles(disk: Disk, dir: string, inspect?: (names: SegmentNames) => void): LogListing {
+export function settleFiles(
+  disk: Disk,
+  dir: string,
+  inspect?: (names: SegmentNames) => void,
+  listed?: NamedFile[],
+): LogListing {
   if (!disk.isDirectory(dir)) {
     return { isThere: false, segments: [], snapshotOffsets: [], changed: false, notes: [] };
   }
   const notes: string[] = [];
-  const files = finishReplacements(disk, dir, notes);
+  const files = finishReplacements(disk, dir, notes, listed);
   inspect?.(namesOf(files));
   const logs = new Set(ofKind(files, LOG_SUFFIX));
   for (const file of files) {
@@ -71,8 +73,13 @@ export function listForTruncation(disk: Disk, dir: string): Pick<LogListing, "se
 }
 
 /** A to C of `settleFiles`. Adds a note for each change, and returns the files that are left. */
-export function finishReplacements(disk: Disk, dir: string, notes: string[] = []): NamedFile[] {
-  let found = listFiles(disk, dir);
+export function finishReplacements(
+  disk: Disk,
+  dir: string,
+  notes: string[] = [],
+  found = listFiles(disk, dir),
+): NamedFile[] {
+  if (found.every(({ state }) => state === "")) return found;
   const remove = (file: NamedFile, why: string) => notes.push(removeFile(disk, dir, file, why));
   const inState = (state: string) => found.filter((file) => file.state === state);
   // These go first, because only the `.deleted` segment beside them shows that it was not lost.

@@ -43,6 +43,10 @@ export interface SegmentFileName {
   readonly state: SegmentFileState;
 }
 
+export interface NamedFile extends SegmentFileName {
+  readonly name: string;
+}
+
 const OFFSET_DIGITS = 20;
 const NAME = /^(\d{20})(\.log|\.index|\.timeindex|\.txnindex|\.snapshot)(\.deleted|\.cleaned|\.swap)?$/;
 
