@@ -1,4 +1,5 @@
 /** The znodes as files, for tools that work without a quorum. Errors: DataDirectoryError, DiskFault. */
+import { finishNow } from "../core/base/steps.ts";
 import { readCommitMark } from "../cluster/raft/log/commit_mark.ts";
 import { findSnapshot } from "../cluster/raft/snapshots/find_snapshot.ts";
 import { lossIn, scanSegments, validBatchesIn } from "../cluster/raft/log/log_damage.ts";
@@ -30,7 +31,7 @@ export interface StoredZnodes {
 export function readZnodes(disk: Disk, folder: string): StoredZnodes {
   const state = new ZnodeState();
   const committedOffset = readCommitMark(disk, folder);
-  const { logs, snapshot } = findSnapshot(disk, folder, (bytes, id) => state.prepare(bytes, id));
+  const { logs, snapshot } = findSnapshot(disk, folder, (bytes, id) => finishNow(state.prepare(bytes, id)));
   snapshot?.();
   for (const name of logs) {
     // Damage below the snapshot costs nothing.

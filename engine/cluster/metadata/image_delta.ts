@@ -1,4 +1,6 @@
 import { assert } from "../../core/base/assert.ts";
+import { finishNow } from "../../core/base/steps.ts";
+import type { Stepwise } from "../../core/base/steps.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
 import type { LeaderEpoch } from "../../core/model/offsets.ts";
@@ -96,6 +98,10 @@ export class ImageDelta {
 
   /** The topics, configs and so on as the records left them. */
   apply(position: LogPosition): MetadataImage {
+    return finishNow(this.applySteps(position));
+  }
+
+  *applySteps(position: LogPosition): Stepwise<MetadataImage> {
     assert(!this.#applied, "a delta is applied once");
     this.#applied = true;
     const { base } = this;
@@ -106,7 +112,7 @@ export class ImageDelta {
     }
     return new MetadataImage({
       position,
-      ...this.#applyTopics(),
+      ...yield* this.#applyTopics(),
       configs: this.#applyConfigs(),
       features: this.#features,
       brokers: this.#editedBrokers ?? base.brokers,
@@ -289,7 +295,7 @@ export class ImageDelta {
     return [...new Set([...names, ...added])].filter((name) => this.topicId(name) !== undefined);
   }
 
-  #applyTopics() {
+  *#applyTopics() {
     const { parts } = this.base;
     const [byName, byId] = [parts.topicsByName.edit(), parts.topicsById.edit()];
     const collisions = parts.collisions.edit();
@@ -319,6 +325,7 @@ export class ImageDelta {
         const key = collisionKey(topic.name);
         collisions.set(key, [...(collisions.get(key) ?? []), topic.name]);
       }
+      yield;
     }
     return {
       topicsByName: byName.finish(),

@@ -1,3 +1,5 @@
+import { finishNow } from "../../core/base/steps.ts";
+import type { Stepwise } from "../../core/base/steps.ts";
 import { ZERO_UUID } from "../../core/base/uuid.ts";
 import type { LeaderEpoch } from "../../core/model/offsets.ts";
 import { lastOffsetOf } from "../../core/model/record_batch.ts";
@@ -15,7 +17,7 @@ import { MetadataReplay } from "../metadata/log/metadata_replay.ts";
 import type { LogPosition } from "../raft/position.ts";
 import { QUORUM_STATE_FILE, formatQuorumState } from "../raft/election/quorum_state.ts";
 import type { ControlRecord } from "../raft/log/raft_batch.ts";
-import { decodeSnapshot, imageSource } from "../metadata/log/snapshot.ts";
+import { decodeSnapshotSteps, imageSource } from "../metadata/log/snapshot.ts";
 import { RaftLog } from "../raft/log/raft_log.ts";
 import type { RaftLogOptions } from "../raft/log/raft_log.ts";
 import type { ReplicatedState } from "../raft/replicated_state.ts";
@@ -131,13 +133,15 @@ class MetadataState implements ReplicatedState {
     this.#listener(image, delta);
   }
 
-  prepare(bytes: Uint8Array, id: SnapshotId): (isAtStart: boolean) => void {
-    const snapshot = decodeSnapshot(bytes, id, scans().crc32c);
+  *prepare(bytes: Uint8Array, id: SnapshotId): Stepwise<(isAtStart: boolean) => void> {
+    const snapshot = yield* decodeSnapshotSteps(bytes, id, scans().crc32c);
+    const prepared = yield* imageDifference(this.image, snapshot.image);
     return (isAtStart) => {
-      const before = this.image;
+      // Committed batches may have been applied meanwhile.
+      const delta = prepared.base === this.image ? prepared : finishNow(imageDifference(this.image, snapshot.image));
       this.replay = new MetadataReplay(snapshot);
       this.image = snapshot.image;
-      if (!isAtStart) this.#listener(this.image, imageDifference(before, this.image));
+      if (!isAtStart) this.#listener(this.image, delta);
     };
   }
 

@@ -5,6 +5,7 @@
  *   damaged, and peers have a copy -> the damage is set aside, and the replica copies before it votes
  *   damaged, and the only copy     -> refused
  */
+import { finishNow } from "../../core/base/steps.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
 import type { Disk } from "../../io/disk.ts";
 import type { Logger } from "../../io/logger.ts";
@@ -98,7 +99,9 @@ interface LoadedSnapshot {
 
 function loadSnapshot({ disk, folder, logger, state }: ReplicaOpening): LoadedSnapshot {
   try {
-    const { notes, snapshot, snapshots } = findSnapshot(disk, folder, (bytes, id) => state.prepare(bytes, id));
+    const { notes, snapshot, snapshots } = findSnapshot(disk, folder, (bytes, id) =>
+      finishNow(state.prepare(bytes, id)),
+    );
     for (const note of notes) logger.warn("metadata snapshot skipped", { note });
     snapshot?.(true);
     return { unusable: snapshots.slice(snapshots.length - notes.length).map(({ name }) => name), loss: null };

@@ -1,3 +1,4 @@
+import type { Stepwise } from "../../core/base/steps.ts";
 import type { LogPosition } from "./position.ts";
 import type { ControlRecord } from "./log/raft_batch.ts";
 import type { SnapshotId, SnapshotSource } from "./snapshots/snapshot_file.ts";
@@ -15,6 +16,6 @@ export interface ReplicatedState {
   /** The next committed batches, at least one. */
   apply(batches: readonly Uint8Array[]): void;
   /** Parses a snapshot without side effects. The returned function installs it, at startup or later. */
-  prepare(bytes: Uint8Array, id: SnapshotId): (isAtStart: boolean) => void;
+  prepare(bytes: Uint8Array, id: SnapshotId): Stepwise<(isAtStart: boolean) => void>;
   source(): SnapshotSource;
 }

@@ -1,3 +1,4 @@
+import { finishNow } from "../../core/base/steps.ts";
 import { parseSnapshotName } from "../../cluster/raft/snapshots/snapshot_file.ts";
 import { ZnodeState } from "../../zookeeper/quorum/znode_state.ts";
 import { replay } from "../../zookeeper/stored_znodes.ts";
@@ -13,7 +14,7 @@ export async function znodesAt(tools: Tools, saved: SavedZnodes, timeMs: number)
   for (const file of saved.files.toReversed()) {
     const id = parseSnapshotName(file.name)!;
     if (id.endOffset < (logStart ?? 0)) break;
-    state.prepare(await repository.read(file), id)();
+    finishNow(state.prepare(await repository.read(file), id))();
     if (state.position.timestamp <= timeMs) break;
   }
   const replayed = state.position.timestamp > timeMs && logStart === 0 ? new ZnodeState() : state;

@@ -1,3 +1,4 @@
+import type { Stepwise } from "../../core/base/steps.ts";
 import { NO_POSITION } from "../../cluster/raft/position.ts";
 import type { LogPosition } from "../../cluster/raft/position.ts";
 import { isOfVoters, readRawBatches } from "../../cluster/raft/log/raft_batch.ts";
@@ -79,10 +80,10 @@ export class ZnodeState implements ReplicatedState, Contents {
     }
   }
 
-  prepare(bytes: Uint8Array, id: SnapshotId): () => void {
+  *prepare(bytes: Uint8Array, id: SnapshotId): Stepwise<() => void> {
     const contents: Contents = { tree: new Tree(), sessions: new Map() };
     const batches = readRawBatches(bytes, scans().crc32c);
-    const { controls, position } = readSnapshot(batches, id, (record) => addRecord(contents, record));
+    const { controls, position } = yield* readSnapshot(batches, id, (record) => addRecord(contents, record));
     return () => {
       Object.assign(this, contents, { controls, position, zxid: id.endOffset });
       this.listener?.replaced();

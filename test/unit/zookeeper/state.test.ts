@@ -1,3 +1,4 @@
+import { finishNow } from "../../../engine/core/base/steps.ts";
 import { expect, test } from "bun:test";
 import { encodeFrames, stampRaftBatch } from "../../../engine/cluster/raft/log/raft_batch.ts";
 import { batchesOfSource } from "../../../engine/cluster/raft/snapshots/snapshot_file.ts";
@@ -63,7 +64,7 @@ test("a snapshot holds the state of its beginning, whatever is applied while it 
   const [state, loaded] = [build(), new ZnodeState()];
   const batches = batchesOfSource(state.source(), NOW, scans().crc32c);
   apply(state, request(2, create("/a/b")), encodeEntry({ kind: "expire", session: 1 }));
-  loaded.prepare(Buffer.concat([...batches]), { endOffset: 3 as Offset, epoch: EPOCH })();
+  finishNow(loaded.prepare(Buffer.concat([...batches]), { endOffset: 3 as Offset, epoch: EPOCH }))();
   const shown = ({ sessions, tree }: ZnodeState) => [
     sessions,
     [...tree.frozen()],

@@ -1,3 +1,5 @@
+import { finishNow } from "../../../core/base/steps.ts";
+import type { Stepwise } from "../../../core/base/steps.ts";
 import type { TimestampMs } from "../../../core/model/offsets.ts";
 import type { Crc32c } from "../../../core/model/records.ts";
 import { readSnapshot, snapshotBatches } from "../../raft/snapshots/snapshot_file.ts";
@@ -36,13 +38,17 @@ function* framesOf(records: Iterable<MetadataRecord>): Generator<Uint8Array> {
 
 /** Throws DataDirectoryError: DAMAGED when the file is not whole, NEWER_FORMAT when it is too new. */
 export function decodeSnapshot(bytes: Uint8Array, id: SnapshotId, crc32c: Crc32c): Snapshot {
+  return finishNow(decodeSnapshotSteps(bytes, id, crc32c));
+}
+
+export function* decodeSnapshotSteps(bytes: Uint8Array, id: SnapshotId, crc32c: Crc32c): Stepwise<Snapshot> {
   const delta = new ImageDelta(EMPTY_IMAGE);
   // The records of a snapshot at offset 0 are not committed: the first leader writes them (see `firstRecords`).
   const take = (one: MetadataRecord): void => {
     if (id.endOffset > 0) delta.replay(one);
   };
-  const { controls, position } = readSnapshot(readRaftBatches(bytes, crc32c), id, take);
-  return { image: delta.apply(position), controls };
+  const { controls, position } = yield* readSnapshot(readRaftBatches(bytes, crc32c), id, take);
+  return { image: yield* delta.applySteps(position), controls };
 }
 
 /** The records of a `bootstrap.checkpoint`. */

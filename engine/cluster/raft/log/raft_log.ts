@@ -1,5 +1,7 @@
+import { finishWith } from "../../../core/base/steps.ts";
 import { probe } from "../../../core/base/probes.ts";
 import { assert } from "../../../core/base/assert.ts";
+import { Turn } from "../../../io/async/turn.ts";
 import type { Cancel } from "../../../io/clock.ts";
 import type { Logger } from "../../../io/logger.ts";
 import { partitionDirectoryName } from "../../../storage/log/directory_names.ts";
@@ -325,7 +327,7 @@ export class RaftLog {
    * when the snapshot is incomplete, or would undo committed records.
    */
   async beginWith(id: SnapshotId, bytes: Uint8Array, theirs: History | null = null): Promise<void> {
-    const replaceState = this.#state.prepare(bytes, id);
+    const replaceState = await finishWith(new Turn(this.#options.environment.clock), this.#state.prepare(bytes, id));
     const own = this.history.current;
     const replacesSeed = theirs !== null && hasUnusedSeed(own) && relate(own, theirs) === "other seed";
     if (!replacesSeed) this.#requireCommittedBelow(id.endOffset);

@@ -1,3 +1,4 @@
+import type { Stepwise } from "../../../core/base/steps.ts";
 import { assert } from "../../../core/base/assert.ts";
 import { DataDirectoryError } from "../../../core/model/errors.ts";
 import { CONFIG_VALUE_LENGTH_MAX, METADATA_BATCH_BYTES_MAX } from "../../../core/model/limits.ts";
@@ -117,11 +118,11 @@ export function* snapshotBatches(
 }
 
 /** Gives each record to `take`. Throws DataDirectoryError DAMAGED when the file is not whole. */
-export function readSnapshot<Value>(
+export function* readSnapshot<Value>(
   batches: Iterable<RaftBatch<Value>>,
   id: SnapshotId,
   take: (record: Value) => void,
-): Omit<SnapshotSource, "frames"> {
+): Stepwise<Omit<SnapshotSource, "frames">> {
   const controls: ControlRecord[] = [];
   let [hasHeader, hasFooter] = [false, false];
   let timestamp = -1;
@@ -136,6 +137,7 @@ export function readSnapshot<Value>(
     }
     if (!hasHeader) throw incomplete(id, "it has no header");
     for (const record of batch.records) take(record);
+    yield;
   }
   if (!hasFooter) throw incomplete(id, "it has no footer");
   const offset = (id.endOffset - 1) as Offset;

@@ -1,5 +1,5 @@
 /** Tests an observer's copy of the metadata log: only committed records are visible, even with disk faults. */
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { encodeRaftBatch } from "../../../../engine/cluster/metadata/log/metadata_batch.ts";
 import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { createLogEnvironment } from "../../../../engine/storage/segment/log_environment.ts";
@@ -37,7 +37,7 @@ function open(disk: SimulatedDisk, cleanStop = false, settings = METADATA_SETTIN
   const log = new FollowedLog(options, (image, delta) =>
     told.push(`${image.configs(4, "").get("a")} ${[...delta.changedConfigs]}`),
   );
-  return { log, told, logger };
+  return { clock, log, told, logger };
 }
 
 const at = (offset: number) => offset as Offset;
@@ -111,6 +111,27 @@ describe("followed metadata", () => {
     cut.log.append(batch(2, 1, set("2")));
     cut.log.commitTo(at(3));
     expect(cut.told).toEqual(["2 4:"]);
+  });
+
+  test("decodes a large snapshot in several turns, and shows none of it before the last", async () => {
+    const other = open(simulatedDisk()).log;
+    const large = (index: number) => batch(2 + index, 1, configRecord(4, "", `key${index}`, "x".repeat(30_000)));
+    other.append(Buffer.concat([FIRST, ...Array.from({ length: 30 }, (_, index) => large(index))]));
+    other.commitTo(at(32));
+    const id = { endOffset: at(32), epoch: 1 as LeaderEpoch };
+    const bytes = imageSnapshot({ image: other.image, controls: [] }, id, NOW, crc32c);
+
+    const { clock, log, told } = open(simulatedDisk());
+    let nowMs: number = clock.monotonicMs();
+    spyOn(clock, "monotonicMs").mockImplementation(() => (nowMs += 5) as never);
+    const toldByTurn: number[] = [];
+    spyOn(clock, "atEndOfTick").mockImplementation((next) => {
+      toldByTurn.push(told.length);
+      queueMicrotask(next);
+    });
+    await log.beginWith(id, bytes);
+    expect(toldByTurn.filter((count) => count === 0).length).toBeGreaterThan(10);
+    expect(log.image.configs(4, "").size).toBe(31);
   });
 
   test("goes on from the leader's snapshot, and tells what changed", async () => {
