@@ -6,15 +6,15 @@
  */
 import { readFileSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { median } from "../engine/tools/bench/statistics.ts";
-import { shortNumber } from "../engine/tools/shell/units.ts";
-import { Op } from "../engine/zookeeper/wire/protocol.ts";
-import { ZooClient } from "../test/support/zookeeper/client.ts";
-import type { Reply } from "../test/support/zookeeper/client.ts";
-import { Ensemble } from "../test/support/zookeeper/ensemble.ts";
-import { bundledEntry } from "./load/targets.ts";
-import { markdownTable } from "./release/markdown.ts";
-import { inRounds } from "./pairs.ts";
+import { median } from "../../engine/tools/bench/statistics.ts";
+import { shortNumber } from "../../engine/tools/shell/units.ts";
+import { Op } from "../../engine/zookeeper/wire/protocol.ts";
+import { ZooClient } from "../../test/support/zookeeper/client.ts";
+import type { Reply } from "../../test/support/zookeeper/client.ts";
+import { Ensemble } from "../../test/support/zookeeper/ensemble.ts";
+import { bundledEntry } from "../load/targets.ts";
+import { markdownTable } from "../release/markdown.ts";
+import { inRounds } from "../pairs.ts";
 
 type Figures = Record<string, number>;
 

@@ -5,21 +5,21 @@
  * at two scrub rates, in alternating order. Ratios pair the slices of the same round.
  */
 import { parseArgs } from "node:util";
-import { ConfigResourceType } from "../engine/cluster/metadata/image.ts";
+import { ConfigResourceType } from "../../engine/cluster/metadata/image.ts";
 import {
   incrementalAlterConfigsRequest,
   incrementalAlterConfigsResponse,
-} from "../engine/core/wire/api/44_incremental_alter_configs.ts";
-import { freePort } from "../test/support/programs/process.ts";
-import { scrape } from "../test/support/scrape.ts";
-import { createTopic } from "./load/admin.ts";
-import { generatorCommand, measureWith } from "./load/generator.ts";
-import { connect } from "./load/many_partitions.ts";
-import { figuresOf } from "./load/measurement.ts";
-import type { Figures } from "./load/measurement.ts";
-import { bootstrapMedian } from "./load/statistics.ts";
-import { startMillrace } from "./load/targets.ts";
-import { inRounds, ratioOf } from "./pairs.ts";
+} from "../../engine/core/wire/api/44_incremental_alter_configs.ts";
+import { freePort } from "../../test/support/programs/process.ts";
+import { scrape } from "../../test/support/scrape.ts";
+import { createTopic } from "../load/admin.ts";
+import { generatorCommand, measureWith } from "../load/generator.ts";
+import { connect } from "../load/many_partitions.ts";
+import { figuresOf } from "../load/measurement.ts";
+import type { Figures } from "../load/measurement.ts";
+import { bootstrapMedian } from "../load/statistics.ts";
+import { startMillrace } from "../load/targets.ts";
+import { inRounds, ratioOf } from "../pairs.ts";
 
 const MIB = 1 << 20;
 const HISTORY_BATCHES = 65_536;

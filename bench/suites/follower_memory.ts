@@ -1,10 +1,10 @@
 /** `bun bench/follower_memory.ts [PARTITIONS]` measures the RSS of a follower of many one-record partitions. */
 import { readFileSync } from "node:fs";
-import { produceRequest, produceResponse } from "../engine/core/wire/api/00_produce.ts";
-import { metadataRequest, metadataResponse } from "../engine/core/wire/api/03_metadata.ts";
-import { createTopicsRequest, createTopicsResponse } from "../engine/core/wire/api/19_create_topics.ts";
-import { Nodes, eventually } from "../test/support/node/nodes.ts";
-import { makeBatch } from "../test/support/log_harness.ts";
+import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
+import { metadataRequest, metadataResponse } from "../../engine/core/wire/api/03_metadata.ts";
+import { createTopicsRequest, createTopicsResponse } from "../../engine/core/wire/api/19_create_topics.ts";
+import { Nodes, eventually } from "../../test/support/node/nodes.ts";
+import { makeBatch } from "../../test/support/log_harness.ts";
 
 const TOPIC_PARTITIONS = 1_000;
 const PATIENCE_MS = 120_000;

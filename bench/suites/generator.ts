@@ -17,10 +17,10 @@ import { NativeCodecs } from "../../engine/io/codecs/compression.ts";
 import { SystemClock } from "../../engine/io/clock.ts";
 import { connectLoad } from "../../engine/io/bun/load_socket.ts";
 import { crc32c } from "../../native/crc32c.ts";
-import { processCpuSeconds } from "./machine.ts";
-import { generatorCommand, measureWith } from "./generator.ts";
-import { startBunFloor, startFloor } from "./targets.ts";
-import type { Target } from "./targets.ts";
+import { processCpuSeconds } from "../load/machine.ts";
+import { generatorCommand, measureWith } from "../load/generator.ts";
+import { startBunFloor, startFloor } from "../load/targets.ts";
+import type { Target } from "../load/targets.ts";
 
 const PRODUCE_VERSION = 9;
 const FETCH_VERSION = 12;

@@ -8,19 +8,19 @@
  */
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { shortNumber } from "../engine/tools/shell/units.ts";
-import { freePorts } from "../test/support/programs/process.ts";
-import { createTopic, deleteTopic } from "./load/admin.ts";
-import { useSameCongestionControl } from "./load/congestion.ts";
-import { touchMemory } from "./load/machine.ts";
-import { figuresOf } from "./load/measurement.ts";
-import type { Figures } from "./load/measurement.ts";
-import { BROKER_PROPERTIES, PRODUCE_TOPIC } from "./load/network_run.ts";
-import { startMillrace } from "./load/targets.ts";
-import type { Target } from "./load/targets.ts";
-import { markdownTable } from "./release/markdown.ts";
-import { KEYS, load, median } from "./security/sides.ts";
-import { inRounds, ratioOf } from "./pairs.ts";
+import { shortNumber } from "../../engine/tools/shell/units.ts";
+import { freePorts } from "../../test/support/programs/process.ts";
+import { createTopic, deleteTopic } from "../load/admin.ts";
+import { useSameCongestionControl } from "../load/congestion.ts";
+import { touchMemory } from "../load/machine.ts";
+import { figuresOf } from "../load/measurement.ts";
+import type { Figures } from "../load/measurement.ts";
+import { BROKER_PROPERTIES, PRODUCE_TOPIC } from "../load/network_run.ts";
+import { startMillrace } from "../load/targets.ts";
+import type { Target } from "../load/targets.ts";
+import { markdownTable } from "../release/markdown.ts";
+import { KEYS, load, median } from "../security/sides.ts";
+import { inRounds, ratioOf } from "../pairs.ts";
 
 interface Row {
   readonly title: string;
@@ -133,7 +133,7 @@ const { values } = parseArgs({ options: { rounds: { type: "string", default: "6"
 const rounds = Number(values.rounds);
 if (!Number.isInteger(rounds) || rounds < 1) throw new Error(`--rounds ${values.rounds}: give a whole number above 0`);
 useSameCongestionControl(console.error);
-const here = join(import.meta.dir, "..");
+const here = join(import.meta.dir, "../..");
 const sides: Side[] = [];
 try {
   sides.push(await start(here, { MILLRACE_IO: "threads" }, { "num.network.threads": "3", "num.io.threads": "3" }));

@@ -3,32 +3,32 @@
  * of a large cluster take minutes, and run only by name, with `--partitions N` and `--sides millrace,kafka`.
  */
 import { parseArgs } from "node:util";
-import type { Client } from "../engine/cluster/client/client.ts";
-import { Operation, PatternType, Permission, ResourceType } from "../engine/core/model/acl.ts";
-import { produceRequest, produceResponse } from "../engine/core/wire/api/00_produce.ts";
-import { metadataRequest, metadataResponse } from "../engine/core/wire/api/03_metadata.ts";
-import { findCoordinatorRequest, findCoordinatorResponse } from "../engine/core/wire/api/10_find_coordinator.ts";
-import { joinGroupRequest, joinGroupResponse } from "../engine/core/wire/api/11_join_group.ts";
-import { syncGroupRequest, syncGroupResponse } from "../engine/core/wire/api/14_sync_group.ts";
-import { createTopicsRequest, createTopicsResponse } from "../engine/core/wire/api/19_create_topics.ts";
-import { createAclsRequest, createAclsResponse } from "../engine/core/wire/api/30_create_acls.ts";
-import { deleteAclsRequest, deleteAclsResponse } from "../engine/core/wire/api/31_delete_acls.ts";
+import type { Client } from "../../engine/cluster/client/client.ts";
+import { Operation, PatternType, Permission, ResourceType } from "../../engine/core/model/acl.ts";
+import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
+import { metadataRequest, metadataResponse } from "../../engine/core/wire/api/03_metadata.ts";
+import { findCoordinatorRequest, findCoordinatorResponse } from "../../engine/core/wire/api/10_find_coordinator.ts";
+import { joinGroupRequest, joinGroupResponse } from "../../engine/core/wire/api/11_join_group.ts";
+import { syncGroupRequest, syncGroupResponse } from "../../engine/core/wire/api/14_sync_group.ts";
+import { createTopicsRequest, createTopicsResponse } from "../../engine/core/wire/api/19_create_topics.ts";
+import { createAclsRequest, createAclsResponse } from "../../engine/core/wire/api/30_create_acls.ts";
+import { deleteAclsRequest, deleteAclsResponse } from "../../engine/core/wire/api/31_delete_acls.ts";
 import {
   consumerGroupHeartbeatRequest,
   consumerGroupHeartbeatResponse,
-} from "../engine/core/wire/api/68_consumer_group_heartbeat.ts";
-import { makeBatch } from "../test/support/log_harness.ts";
-import { ask, eventually } from "../test/support/node/nodes.ts";
-import { machineFacts, processCpuSeconds } from "./load/machine.ts";
-import { connect } from "./load/many_partitions.ts";
-import { millraceEntry, removeDir, startMillrace } from "./load/targets.ts";
-import { millraceKind } from "./nodes/kinds.ts";
-import { Trio } from "./nodes/trio.ts";
-import { idlePartitions } from "./scaling/idle_partitions.ts";
-import { range } from "./scaling/large_run.ts";
-import type { LargeRun } from "./scaling/large_run.ts";
-import { lostBrokers } from "./scaling/lost_brokers.ts";
-import { rollingRestart } from "./scaling/rolling_restart.ts";
+} from "../../engine/core/wire/api/68_consumer_group_heartbeat.ts";
+import { makeBatch } from "../../test/support/log_harness.ts";
+import { ask, eventually } from "../../test/support/node/nodes.ts";
+import { machineFacts, processCpuSeconds } from "../load/machine.ts";
+import { connect } from "../load/many_partitions.ts";
+import { millraceEntry, removeDir, startMillrace } from "../load/targets.ts";
+import { millraceKind } from "../nodes/kinds.ts";
+import { Trio } from "../nodes/trio.ts";
+import { idlePartitions } from "../scaling/idle_partitions.ts";
+import { range } from "../scaling/large_run.ts";
+import type { LargeRun } from "../scaling/large_run.ts";
+import { lostBrokers } from "../scaling/lost_brokers.ts";
+import { rollingRestart } from "../scaling/rolling_restart.ts";
 
 const TIMEOUT_MS = 120_000;
 const PROPERTIES = { "flush.mode": "os", "group.initial.rebalance.delay.ms": "0" };

@@ -6,20 +6,20 @@
  */
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { Client } from "../engine/cluster/client/client.ts";
-import { offsetCommitRequest, offsetCommitResponse } from "../engine/core/wire/api/08_offset_commit.ts";
-import { findCoordinatorRequest, findCoordinatorResponse } from "../engine/core/wire/api/10_find_coordinator.ts";
-import { freePort } from "../test/support/programs/process.ts";
-import { createTopic } from "./load/admin.ts";
-import { askProbe } from "./load/ask_probe.ts";
-import { generatorCommand, measureWith } from "./load/generator.ts";
-import { processCpuSeconds, processMemory } from "./load/machine.ts";
-import { figuresOf } from "./load/measurement.ts";
-import type { Figures } from "./load/measurement.ts";
-import type { Stalls } from "./load/stall_probe.ts";
-import { newDir, startMillrace } from "./load/targets.ts";
-import type { BrokerOptions, Target } from "./load/targets.ts";
-import { inRounds, ratioOf } from "./pairs.ts";
+import { Client } from "../../engine/cluster/client/client.ts";
+import { offsetCommitRequest, offsetCommitResponse } from "../../engine/core/wire/api/08_offset_commit.ts";
+import { findCoordinatorRequest, findCoordinatorResponse } from "../../engine/core/wire/api/10_find_coordinator.ts";
+import { freePort } from "../../test/support/programs/process.ts";
+import { createTopic } from "../load/admin.ts";
+import { askProbe } from "../load/ask_probe.ts";
+import { generatorCommand, measureWith } from "../load/generator.ts";
+import { processCpuSeconds, processMemory } from "../load/machine.ts";
+import { figuresOf } from "../load/measurement.ts";
+import type { Figures } from "../load/measurement.ts";
+import type { Stalls } from "../load/stall_probe.ts";
+import { newDir, startMillrace } from "../load/targets.ts";
+import type { BrokerOptions, Target } from "../load/targets.ts";
+import { inRounds, ratioOf } from "../pairs.ts";
 
 const PARTITIONS = 10_000;
 const GROUPS = 1_000;
@@ -79,7 +79,7 @@ async function fill(port: number, topicCount: number): Promise<void> {
 
 async function page(): Promise<void> {
   const probe = join(newDir(null, "probe"), "socket");
-  const bunArguments = ["--preload", join(import.meta.dir, "load/stall_probe.ts")];
+  const bunArguments = ["--preload", join(import.meta.dir, "../load/stall_probe.ts")];
   const broker = await startMillrace({ ...MEASURED, bunArguments, environment: { MILLRACE_STALL_PROBE: probe } });
   await fill(broker.port, Number(values.topics));
   const first = await scrape();

@@ -2,16 +2,16 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { batchOf } from "../test/support/broker/harness.ts";
-import { Program } from "../test/support/programs/process.ts";
-import { bundledEntry, newDir } from "./load/targets.ts";
-import { kafkaKind, millraceKind } from "./nodes/kinds.ts";
-import { Trio } from "./nodes/trio.ts";
-import type { Kind } from "./nodes/trio.ts";
-import type { Probed } from "./overload/probe.ts";
-import { produce, produceFrame } from "./overload/producers.ts";
-import type { Tally } from "./overload/producers.ts";
-import { useSameCongestionControl } from "./load/congestion.ts";
+import { batchOf } from "../../test/support/broker/harness.ts";
+import { Program } from "../../test/support/programs/process.ts";
+import { bundledEntry, newDir } from "../load/targets.ts";
+import { kafkaKind, millraceKind } from "../nodes/kinds.ts";
+import { Trio } from "../nodes/trio.ts";
+import type { Kind } from "../nodes/trio.ts";
+import type { Probed } from "../overload/probe.ts";
+import { produce, produceFrame } from "../overload/producers.ts";
+import type { Tally } from "../overload/producers.ts";
+import { useSameCongestionControl } from "../load/congestion.ts";
 
 const USAGE = `bun bench/overload.ts [options]
   --vs kafka         three nodes of Apache Kafka beside, rows in turn
@@ -70,7 +70,7 @@ function peakMib(pid: number): number {
 async function measure({ heavy, light, trio }: Side, producers: number, seconds: number): Promise<object> {
   const { port } = trio.leader;
   const ready = Promise.withResolvers<unknown>();
-  const command = [process.execPath, join(import.meta.dir, "overload/probe.ts"), String(port), light];
+  const command = [process.execPath, join(import.meta.dir, "../overload/probe.ts"), String(port), light];
   const probe = Bun.spawn(command, { stdin: "pipe", ipc: ready.resolve });
   await Promise.race([ready.promise, probe.exited]);
   const tally: Tally = { sent: 0, closed: 0, acknowledged: 0 };

@@ -8,17 +8,17 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { median } from "../engine/tools/bench/statistics.ts";
-import { shortNumber } from "../engine/tools/shell/units.ts";
-import { openLog } from "../engine/embed/index.ts";
-import { Program, freePort, mustRun } from "../test/support/programs/process.ts";
-import { until } from "../test/support/programs/until.ts";
-import { startKarapace } from "../test/support/registry/karapace.ts";
-import { Rest, avroRecord } from "../test/support/registry/rest.ts";
-import { NODE_22 } from "../test/support/runtimes/runtimes.ts";
-import { bundledEntry } from "./load/targets.ts";
-import { inRounds } from "./pairs.ts";
-import { markdownTable } from "./release/markdown.ts";
+import { median } from "../../engine/tools/bench/statistics.ts";
+import { shortNumber } from "../../engine/tools/shell/units.ts";
+import { openLog } from "../../engine/embed/index.ts";
+import { Program, freePort, mustRun } from "../../test/support/programs/process.ts";
+import { until } from "../../test/support/programs/until.ts";
+import { startKarapace } from "../../test/support/registry/karapace.ts";
+import { Rest, avroRecord } from "../../test/support/registry/rest.ts";
+import { NODE_22 } from "../../test/support/runtimes/runtimes.ts";
+import { bundledEntry } from "../load/targets.ts";
+import { inRounds } from "../pairs.ts";
+import { markdownTable } from "../release/markdown.ts";
 
 type Figures = Record<string, number>;
 type Side = "millrace" | "karapace";
@@ -112,7 +112,7 @@ async function testKit(runtime: string, registry: boolean): Promise<Figures> {
     await broker.close();`;
   const flags = runtime === process.execPath ? [] : ["--input-type=module"];
   return JSON.parse(
-    (await mustRun([runtime, ...flags, "-e", program], { cwd: join(import.meta.dir, "..") })).stdout,
+    (await mustRun([runtime, ...flags, "-e", program], { cwd: join(import.meta.dir, "../..") })).stdout,
   ) as Figures;
 }
 

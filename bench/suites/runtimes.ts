@@ -7,9 +7,9 @@
  */
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { median } from "../engine/tools/bench/statistics.ts";
-import { shortNumber } from "../engine/tools/shell/units.ts";
-import { Program, mustRun } from "../test/support/programs/process.ts";
+import { median } from "../../engine/tools/bench/statistics.ts";
+import { shortNumber } from "../../engine/tools/shell/units.ts";
+import { Program, mustRun } from "../../test/support/programs/process.ts";
 import {
   BUN,
   OTHER_RUNTIMES,
@@ -17,17 +17,17 @@ import {
   installProject,
   installRuntimes,
   pack,
-} from "../test/support/runtimes/runtimes.ts";
-import type { Runtime } from "../test/support/runtimes/runtimes.ts";
-import { createTopic } from "./load/admin.ts";
-import { generatorCommand, measureWith } from "./load/generator.ts";
-import { touchMemory } from "./load/machine.ts";
-import { figuresOf } from "./load/measurement.ts";
-import { BROKER_PROPERTIES, PRODUCE_TOPIC } from "./load/network_run.ts";
-import { NETWORK_SCENARIOS } from "./load/scenarios.ts";
-import { newDir, removeDir } from "./load/targets.ts";
-import { markdownTable } from "./release/markdown.ts";
-import { inRounds, ratioOf } from "./pairs.ts";
+} from "../../test/support/runtimes/runtimes.ts";
+import type { Runtime } from "../../test/support/runtimes/runtimes.ts";
+import { createTopic } from "../load/admin.ts";
+import { generatorCommand, measureWith } from "../load/generator.ts";
+import { touchMemory } from "../load/machine.ts";
+import { figuresOf } from "../load/measurement.ts";
+import { BROKER_PROPERTIES, PRODUCE_TOPIC } from "../load/network_run.ts";
+import { NETWORK_SCENARIOS } from "../load/scenarios.ts";
+import { newDir, removeDir } from "../load/targets.ts";
+import { markdownTable } from "../release/markdown.ts";
+import { inRounds, ratioOf } from "../pairs.ts";
 
 /** Measures once. */
 type Slice = () => Promise<number>;
@@ -114,7 +114,7 @@ async function measureRow(row: Row) {
 await installRuntimes();
 if (values.project === undefined) await installProject(cwd, await pack(cwd));
 await Bun.build({
-  entrypoints: [join(import.meta.dir, "runtimes/child.ts")],
+  entrypoints: [join(import.meta.dir, "../runtimes/child.ts")],
   outdir: cwd,
   naming: "child.mjs",
   target: "node",

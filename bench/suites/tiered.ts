@@ -1,12 +1,12 @@
 /** Tiered storage against SeaweedFS on this machine. Needs micromamba, and 35 GiB of disk for `replica`. */
 import { parseArgs } from "node:util";
-import { Seaweed } from "../test/support/objects/seaweed.ts";
-import { Program } from "../test/support/programs/process.ts";
-import { machineFacts, machineLine } from "./load/machine.ts";
-import { shortNumber } from "./load/report.ts";
-import { catalog } from "./tiered/catalog.ts";
-import { cold, latency } from "./tiered/reads.ts";
-import { replica } from "./tiered/replica.ts";
+import { Seaweed } from "../../test/support/objects/seaweed.ts";
+import { Program } from "../../test/support/programs/process.ts";
+import { machineFacts, machineLine } from "../load/machine.ts";
+import { shortNumber } from "../load/report.ts";
+import { catalog } from "../tiered/catalog.ts";
+import { cold, latency } from "../tiered/reads.ts";
+import { replica } from "../tiered/replica.ts";
 
 const ROWS = { cold, latency, replica, catalog };
 const USAGE = `bun bench/tiered.ts [ROW...] [--rounds 7] [--json]      rows: ${Object.keys(ROWS).join(" ")}`;

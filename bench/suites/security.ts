@@ -4,10 +4,10 @@
  *   bun bench/security.ts [acls] [tls] [handshakes] [start] [strangers] [--vs-kafka] [--rounds 10] [--json]
  */
 import { parseArgs } from "node:util";
-import { bundledEntry } from "./load/targets.ts";
-import type { Run } from "./security/sides.ts";
-import { acls, handshakes, start, tls } from "./security/speed.ts";
-import { strangers } from "./security/strangers.ts";
+import { bundledEntry } from "../load/targets.ts";
+import type { Run } from "../security/sides.ts";
+import { acls, handshakes, start, tls } from "../security/speed.ts";
+import { strangers } from "../security/strangers.ts";
 
 const ROWS = new Map(Object.entries({ acls, tls, handshakes, start, strangers }));
 

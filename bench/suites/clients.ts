@@ -1,17 +1,17 @@
 /** Runs real clients at their defaults against Millrace and Apache Kafka, for figures that users can reproduce. */
 import { mkdirSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { measureClients } from "./clients/measure.ts";
-import { startSides } from "./clients/sides.ts";
-import { clientsTable } from "./clients/table.ts";
-import type { ClientRow } from "./clients/table.ts";
-import { TOOL_NAMES, clientTools, payloadFile, rdkafkaPerformance } from "./clients/tools.ts";
-import { useSameCongestionControl } from "./load/congestion.ts";
-import { machineFacts, machineLine } from "./load/machine.ts";
-import { kafkaLibrary, newDir, otherEntryOf } from "./load/targets.ts";
-import { RESULTS, currentVersion, readRelease, withMeasurement, writeRelease } from "./release/release_file.ts";
-import { renderRelease } from "./release/render.ts";
-import { clientRows } from "./release/table.ts";
+import { measureClients } from "../clients/measure.ts";
+import { startSides } from "../clients/sides.ts";
+import { clientsTable } from "../clients/table.ts";
+import type { ClientRow } from "../clients/table.ts";
+import { TOOL_NAMES, clientTools, payloadFile, rdkafkaPerformance } from "../clients/tools.ts";
+import { useSameCongestionControl } from "../load/congestion.ts";
+import { machineFacts, machineLine } from "../load/machine.ts";
+import { kafkaLibrary, newDir, otherEntryOf } from "../load/targets.ts";
+import { RESULTS, currentVersion, readRelease, withMeasurement, writeRelease } from "../release/release_file.ts";
+import { renderRelease } from "../release/render.ts";
+import { clientRows } from "../release/table.ts";
 
 const USAGE = `bun bench/clients.ts [CLIENT...] [options]      clients: ${TOOL_NAMES.join(" ")}; without any, all
   --nodes N          1, or 3 with replication factor 3; may be repeated (default: both)

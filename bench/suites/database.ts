@@ -8,13 +8,13 @@
  */
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { median } from "../engine/tools/bench/statistics.ts";
-import { shortNumber } from "../engine/tools/shell/units.ts";
-import { run } from "../test/support/programs/process.ts";
-import { BUN, NODE_24, installLibrary, installRuntimes } from "../test/support/runtimes/runtimes.ts";
-import { newDir, removeDir } from "./load/targets.ts";
-import { inRounds, ratioOf } from "./pairs.ts";
-import { markdownTable } from "./release/markdown.ts";
+import { median } from "../../engine/tools/bench/statistics.ts";
+import { shortNumber } from "../../engine/tools/shell/units.ts";
+import { run } from "../../test/support/programs/process.ts";
+import { BUN, NODE_24, installLibrary, installRuntimes } from "../../test/support/runtimes/runtimes.ts";
+import { newDir, removeDir } from "../load/targets.ts";
+import { inRounds, ratioOf } from "../pairs.ts";
+import { markdownTable } from "../release/markdown.ts";
 
 const SIDES = ["millrace", "sqlite"];
 
@@ -85,7 +85,7 @@ async function measure(side: string, steps: readonly string[]): Promise<number> 
 
 if (runtime !== BUN) await installRuntimes();
 if (values.project === undefined) await installLibrary(cwd);
-const entrypoints = ["child.ts", "first_get.ts"].map((name) => join(import.meta.dir, "database", name));
+const entrypoints = ["child.ts", "first_get.ts"].map((name) => join(import.meta.dir, "../database", name));
 await Bun.build({ entrypoints, outdir: cwd, naming: "[name].mjs", target: "node", packages: "external" });
 const report = [];
 for (const { roundsMax = rounds, sides = SIDES, steps, title } of ROWS.filter((row) =>

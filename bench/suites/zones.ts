@@ -1,25 +1,25 @@
 /** Three-node clusters as they are deployed: a round trip between any two parties, and real, warm clients. */
 import { tmpdir } from "node:os";
-import { mustRun } from "../test/support/programs/process.ts";
-import { rdkafkaPerformance } from "./clients/tools.ts";
-import { enterNetworkNamespace } from "./load/congestion.ts";
-import { machineFacts, machineLine, touchMib } from "./load/machine.ts";
-import { kafkaLibrary } from "./load/targets.ts";
-import { inRounds } from "./pairs.ts";
-import { javaClient, rdkafkaClient } from "./zones/clients.ts";
-import { idleMemoryOf, idleMemoryText } from "./zones/idle_memory.ts";
-import type { IdleMemory } from "./zones/idle_memory.ts";
-import { Network } from "./zones/network.ts";
-import { readOptions } from "./zones/options.ts";
-import { LEGEND, resultOf, rowText, samplesText, warmUpText } from "./zones/report.ts";
-import type { RowResult } from "./zones/report.ts";
-import type { Row } from "./zones/rows.ts";
-import { Cluster, formatSides, isKafka } from "./zones/sides.ts";
-import type { Side } from "./zones/sides.ts";
-import { takeSlice } from "./zones/slice.ts";
-import type { Sample, Timing } from "./zones/slice.ts";
-import { warmUp } from "./zones/warm_up.ts";
-import type { WarmUp } from "./zones/warm_up.ts";
+import { mustRun } from "../../test/support/programs/process.ts";
+import { rdkafkaPerformance } from "../clients/tools.ts";
+import { enterNetworkNamespace } from "../load/congestion.ts";
+import { machineFacts, machineLine, touchMib } from "../load/machine.ts";
+import { kafkaLibrary } from "../load/targets.ts";
+import { inRounds } from "../pairs.ts";
+import { javaClient, rdkafkaClient } from "../zones/clients.ts";
+import { idleMemoryOf, idleMemoryText } from "../zones/idle_memory.ts";
+import type { IdleMemory } from "../zones/idle_memory.ts";
+import { Network } from "../zones/network.ts";
+import { readOptions } from "../zones/options.ts";
+import { LEGEND, resultOf, rowText, samplesText, warmUpText } from "../zones/report.ts";
+import type { RowResult } from "../zones/report.ts";
+import type { Row } from "../zones/rows.ts";
+import { Cluster, formatSides, isKafka } from "../zones/sides.ts";
+import type { Side } from "../zones/sides.ts";
+import { takeSlice } from "../zones/slice.ts";
+import type { Sample, Timing } from "../zones/slice.ts";
+import { warmUp } from "../zones/warm_up.ts";
+import type { WarmUp } from "../zones/warm_up.ts";
 
 /** Longer than a follower's backoff after a lost connection. */
 const RECONNECT_MS = 2_000;

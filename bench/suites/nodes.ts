@@ -1,17 +1,17 @@
 /** Compares three-node clusters of Millrace and Apache Kafka: startup, and the effect of node outages on clients. */
 import { parseArgs } from "node:util";
-import { median } from "../engine/tools/bench/statistics.ts";
-import { Program } from "../test/support/programs/process.ts";
-import { obtainLibrdkafka } from "../test/support/programs/obtain_librdkafka.ts";
-import { useSameCongestionControl } from "./load/congestion.ts";
-import { type Line, lineOf } from "./load/lines.ts";
-import { machineFacts, machineLine } from "./load/machine.ts";
-import { shortNumber } from "./load/report.ts";
-import { bundledEntry, newDir } from "./load/targets.ts";
-import { kafkaKind, millraceKind } from "./nodes/kinds.ts";
-import { EVENTS, type Figure, type Row, START } from "./nodes/rows.ts";
-import { type Kind, Trio } from "./nodes/trio.ts";
-import { inRounds } from "./pairs.ts";
+import { median } from "../../engine/tools/bench/statistics.ts";
+import { Program } from "../../test/support/programs/process.ts";
+import { obtainLibrdkafka } from "../../test/support/programs/obtain_librdkafka.ts";
+import { useSameCongestionControl } from "../load/congestion.ts";
+import { type Line, lineOf } from "../load/lines.ts";
+import { machineFacts, machineLine } from "../load/machine.ts";
+import { shortNumber } from "../load/report.ts";
+import { bundledEntry, newDir } from "../load/targets.ts";
+import { kafkaKind, millraceKind } from "../nodes/kinds.ts";
+import { EVENTS, type Figure, type Row, START } from "../nodes/rows.ts";
+import { type Kind, Trio } from "../nodes/trio.ts";
+import { inRounds } from "../pairs.ts";
 
 const ROW_NAMES = [START, ...EVENTS].map(({ name }) => name);
 const USAGE = `bun bench/nodes.ts [ROW...] [options]      rows: ${ROW_NAMES.join(" ")}; without any, all

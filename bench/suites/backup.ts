@@ -1,8 +1,8 @@
 /** `bun bench/backup.ts [MB] [PARTITIONS]` times backup and restore against `cp` and `sync` of the same files. */
-import { scratchDirectory } from "../engine/io/system/disk_scratch.ts";
-import { startNode } from "../test/support/backup/world.ts";
-import { batchOf } from "../test/support/broker/harness.ts";
-import { MAIN } from "../test/support/cli/harness.ts";
+import { scratchDirectory } from "../../engine/io/system/disk_scratch.ts";
+import { startNode } from "../../test/support/backup/world.ts";
+import { batchOf } from "../../test/support/broker/harness.ts";
+import { MAIN } from "../../test/support/cli/harness.ts";
 
 const [megabytes = 1000, partitions = 10] = process.argv.slice(2).map(Number);
 const BATCH_BYTES = 16_000;

@@ -3,21 +3,21 @@ import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { cpus } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { SystemMachineWatch } from "../engine/tools/bench/machine_watch.ts";
-import { tableText } from "../engine/tools/shell/table.ts";
-import { Program } from "../test/support/programs/process.ts";
-import { enterNetworkNamespace } from "./load/congestion.ts";
-import { machineFacts, machineLine } from "./load/machine.ts";
-import { buildOnLibrdkafka } from "./load/rdkafka_build.ts";
-import { bundledEntry, kafkaLibrary, newDir } from "./load/targets.ts";
-import { warm } from "./load/warming.ts";
-import { kafkaKind, millraceKind } from "./nodes/kinds.ts";
-import type { Kind } from "./nodes/trio.ts";
-import { CLIENTS, Clients, PRODUCERS } from "./sick/clients.ts";
-import { NODE_IDS, createTopics, makeWhole, startNodes, watchChanges } from "./sick/cluster.ts";
-import { FAULTS } from "./sick/faults.ts";
-import { SETTLED_SECONDS, figuresOf } from "./sick/figures.ts";
-import { CGROUPS, Machine, createBridge } from "./sick/machine.ts";
+import { SystemMachineWatch } from "../../engine/tools/bench/machine_watch.ts";
+import { tableText } from "../../engine/tools/shell/table.ts";
+import { Program } from "../../test/support/programs/process.ts";
+import { enterNetworkNamespace } from "../load/congestion.ts";
+import { machineFacts, machineLine } from "../load/machine.ts";
+import { buildOnLibrdkafka } from "../load/rdkafka_build.ts";
+import { bundledEntry, kafkaLibrary, newDir } from "../load/targets.ts";
+import { warm } from "../load/warming.ts";
+import { kafkaKind, millraceKind } from "../nodes/kinds.ts";
+import type { Kind } from "../nodes/trio.ts";
+import { CLIENTS, Clients, PRODUCERS } from "../sick/clients.ts";
+import { NODE_IDS, createTopics, makeWhole, startNodes, watchChanges } from "../sick/cluster.ts";
+import { FAULTS } from "../sick/faults.ts";
+import { SETTLED_SECONDS, figuresOf } from "../sick/figures.ts";
+import { CGROUPS, Machine, createBridge } from "../sick/machine.ts";
 
 const USAGE = `bun bench/sick.ts [FAULT[@controller]...] [options]   without rows: every fault, on a broker and on the controller
   faults           ${[...FAULTS.keys()].join(" ")}
@@ -63,7 +63,7 @@ if (!(Number(flags.seconds ?? Infinity) > SETTLED_SECONDS)) refuse(`--seconds ${
 if (process.getuid?.() !== 0 || !existsSync(`${CGROUPS}/blkio/tasks`)) refuse("this needs root and cgroup v1");
 if (flags.logs !== undefined) mkdirSync(flags.logs, { recursive: true });
 
-const [kafkaLibs, rdkafka] = [await kafkaLibrary(), await buildOnLibrdkafka(join(import.meta.dir, "sick/steady.c"))];
+const [kafkaLibs, rdkafka] = [await kafkaLibrary(), await buildOnLibrdkafka(join(import.meta.dir, "../sick/steady.c"))];
 if (!enterNetworkNamespace()) refuse("this needs a network namespace");
 const dir = newDir(null, "sick");
 const properties = Object.fromEntries(flags.set.map((pair) => pair.split(/=(.*)/, 2) as [string, string]));

@@ -3,15 +3,15 @@
  * rest. docs/reference/benchmark-results.md tells how to read the figures.
  */
 import { cpus } from "node:os";
-import { useSameCongestionControl } from "./congestion.ts";
-import { machineFacts, machineLine } from "./machine.ts";
-import { WARMUPS_MAX } from "./network_run.ts";
-import type { RunOptions } from "./network_run.ts";
-import { formatOutcome, type Outcome, type Report } from "./report.ts";
-import { runScenario } from "./run_scenario.ts";
-import { NETWORK_SCENARIOS } from "./scenarios.ts";
-import { SPECIAL_SCENARIOS } from "./special_scenarios.ts";
-import { kafkaLibrary, otherEntryOf } from "./targets.ts";
+import { useSameCongestionControl } from "../load/congestion.ts";
+import { machineFacts, machineLine } from "../load/machine.ts";
+import { WARMUPS_MAX } from "../load/network_run.ts";
+import type { RunOptions } from "../load/network_run.ts";
+import { formatOutcome, type Outcome, type Report } from "../load/report.ts";
+import { runScenario } from "../load/run_scenario.ts";
+import { NETWORK_SCENARIOS } from "../load/scenarios.ts";
+import { SPECIAL_SCENARIOS } from "../load/special_scenarios.ts";
+import { kafkaLibrary, otherEntryOf } from "../load/targets.ts";
 
 const USAGE = `bun bench/load/run.ts SCENARIO... [options]      ("all" runs every scenario that has a goal)
   --list               name the scenarios

@@ -4,9 +4,9 @@
  *   bun bench/container.ts [--rounds 10] [--json]
  */
 import { parseArgs } from "node:util";
-import { ContainerHost, whyNoContainers } from "../test/support/containers/container_host.ts";
-import { IMAGE } from "../test/support/containers/image.ts";
-import { Program } from "../test/support/programs/process.ts";
+import { ContainerHost, whyNoContainers } from "../../test/support/containers/container_host.ts";
+import { IMAGE } from "../../test/support/containers/image.ts";
+import { Program } from "../../test/support/programs/process.ts";
 
 const IDLE_MS = 10_000;
 const START_MS_MAX = 60_000;
