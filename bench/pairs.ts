@@ -2,7 +2,7 @@
 import { median, quantile } from "../engine/tools/bench/statistics.ts";
 import type { Interval } from "../engine/tools/bench/statistics.ts";
 
-const RESAMPLES = 4000;
+export const RESAMPLES = 4000;
 
 export interface Rounds<Side, Sample> {
   readonly rounds: number;

@@ -1,6 +1,6 @@
 import { INTERVAL_COUNT_MIN, median } from "../../engine/tools/bench/statistics.ts";
 import { shortNumber } from "../../engine/tools/shell/units.ts";
-import { markdownTable } from "../release/markdown.ts";
+import { markdownTable } from "../table.ts";
 import { ratioOf } from "../pairs.ts";
 
 export interface Sample {

@@ -1,5 +1,6 @@
 /** The workloads for embedded stores, and their timing. This file must run on every runtime. */
 import type { EmbeddedLog } from "../../engine/embed/index.ts";
+import { median } from "../../engine/tools/bench/statistics.ts";
 
 export interface Store {
   /** Resolves when the record is stored: on the device, if the store was opened as durable. */
@@ -59,10 +60,9 @@ async function repeat(records: number, ms: number, action: () => unknown): Promi
     before = now;
   }
   const cpu = process.cpuUsage(cpuBefore);
-  calls.sort((one, other) => one - other);
   return {
     recordsPerSecond: (calls.length * records * 1000) / (before - start),
-    p50Us: calls[Math.floor(calls.length / 2)]! * 1000,
+    p50Us: median(calls) * 1000,
     cpuNs: ((cpu.user + cpu.system) * 1000) / (calls.length * records),
   };
 }

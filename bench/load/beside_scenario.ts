@@ -15,7 +15,8 @@ import { measureWith } from "./generator.ts";
 import { BROKER_PROPERTIES, DISTURBED, NOT_WARM, type RunOptions } from "./network_run.ts";
 import { type Outcome, shortNumber } from "./report.ts";
 import { median } from "../../engine/tools/bench/statistics.ts";
-import { bootstrapMedian } from "./statistics.ts";
+import { RESAMPLES } from "../pairs.ts";
+import { bootstrapMedian } from "../../engine/tools/bench/statistics.ts";
 import type { Target } from "./targets.ts";
 import { warm } from "./warming.ts";
 import { inRounds } from "../pairs.ts";
@@ -218,7 +219,7 @@ export async function runBesideScenario(beside: Beside, options: RunOptions): Pr
 
 function summarize(beside: Beside, results: readonly Result[], seed: number): Outcome {
   const ratios = results.map(({ rounds }) =>
-    bootstrapMedian(rounds.map((round) => round.beside.latencyUs.p99 / round.alone.latencyUs.p99), seed));
+    bootstrapMedian(rounds.map((round) => round.beside.latencyUs.p99 / round.alone.latencyUs.p99), seed, RESAMPLES));
   const rows = results.map(({ name, rounds }, index) => {
     const pick = (get: (round: Round) => number): string => shortNumber(median(rounds.map(get)));
     const { median: middle, low, high } = ratios[index]!;

@@ -101,12 +101,14 @@ export interface MachineFacts {
   readonly compiler: string | null;
   readonly revision: string;
   readonly date: string;
-  /** Absent: figures of an earlier release. */
-  readonly conditions?: MachineConditions;
+  readonly conditions: MachineConditions;
 }
 
 export function machineFacts(): MachineFacts {
-  const revision = Bun.spawnSync(["git", "describe", "--always", "--dirty"], { cwd: import.meta.dir });
+  const revision = Bun.spawnSync(["git", "describe", "--always"], { cwd: import.meta.dir });
+  // A measurement writes its results and the manual, which change nothing that is measured.
+  const sources = [":/", ":/!bench/results", ":/!docs", ":/!README.md"];
+  const changes = Bun.spawnSync(["git", "status", "--porcelain", "--", ...sources], { cwd: import.meta.dir });
   return {
     processor: cpus()[0]?.model ?? "unknown",
     processors: cpus().length,
@@ -114,7 +116,7 @@ export function machineFacts(): MachineFacts {
     kernel: readFileSync("/proc/sys/kernel/osrelease", "latin1").trim(),
     bun: Bun.version,
     compiler: compilerVersion(),
-    revision: revision.success ? revision.stdout.toString().trim() : "unknown",
+    revision: revision.success ? revision.stdout.toString().trim() + (changes.stdout.length > 0 ? "-dirty" : "") : "unknown",
     date: new Date().toISOString(),
     conditions: machineConditions(),
   };
@@ -122,6 +124,5 @@ export function machineFacts(): MachineFacts {
 
 /** All of them, for people. */
 export function machineLine({ conditions, ...facts }: MachineFacts): string {
-  const known = conditions === undefined ? [] : [conditionsText(conditions)];
-  return [...Object.values(facts), ...known].join(" | ");
+  return [...Object.values(facts), conditionsText(conditions)].join(" | ");
 }

@@ -21,6 +21,7 @@ import type { LeaderEpoch, Offset, TimestampMs } from "../../engine/core/model/o
 import { stampBatch } from "../../engine/core/model/record_batch.ts";
 import { plainBatch } from "../../engine/core/model/records.ts";
 import { loadNative } from "../../native/native.ts";
+import { median } from "../../engine/tools/bench/statistics.ts";
 
 const ROUNDS = 9;
 const COUNT = 400;
@@ -145,8 +146,7 @@ try {
   }
   for (const [name, values] of figures) {
     values.sort((one, other) => one - other);
-    const median = values[values.length >> 1]!;
-    console.log(`${name.padEnd(44)} median ${median.toFixed(2)}  best ${values[0]!.toFixed(2)} .. ${values.at(-1)!.toFixed(2)}`);
+    console.log(`${name.padEnd(44)} median ${median(values).toFixed(2)}  best ${values[0]!.toFixed(2)} .. ${values.at(-1)!.toFixed(2)}`);
   }
 } finally {
   rmSync(dir, { recursive: true });

@@ -69,7 +69,7 @@ async function writeToAll(trio: Trio, name: string, count: number, informer: Tri
 export const START: Row = {
   name: "start",
   figures: [
-    { label: "exec until a first topic has taken records on three replicas", unit: "s", goal: atMost(2) },
+    { label: "start until a topic has records on three replicas", unit: "s", goal: atMost(2) },
     { label: "memory of the largest node then", unit: "MiB", goal: atMost(80) },
   ],
   samples: { millrace: 1, kafka: 1 },
@@ -110,7 +110,7 @@ export const EVENTS: readonly Row[] = [
   },
   {
     name: "restart",
-    figures: [{ label: "rolling restart: longest wait", unit: "s", goal: atMost(0.3), worstMax: 0.7 }],
+    figures: [{ label: "rolling restart: longest wait for an ack", unit: "s", goal: atMost(0.3), worstMax: 0.7 }],
     samples: { millrace: 6, kafka: 2 },
     sample: async (trio, index) => [
       await longestGap(
@@ -148,7 +148,7 @@ export const EVENTS: readonly Row[] = [
     figures: [
       { label: "a follower missed 1 GiB: start until in sync", unit: "s" },
       { label: "  a producer's p99 meanwhile", unit: "ms" },
-      { label: "  through its p99 before", unit: "x", goal: atMost(1.5) },
+      { label: "  relative to its p99 before", unit: "x", goal: atMost(1.5) },
     ],
     samples: { millrace: 1, kafka: 0 },
     async sample(trio, index) {
@@ -159,7 +159,9 @@ export const EVENTS: readonly Row[] = [
   },
   {
     name: "partitions",
-    figures: [{ label: "leader of 1,000 of 3,000 partitions killed: all take records", unit: "s", goal: atMost(2) }],
+    figures: [
+      { label: "leader of 1,000 of 3,000 partitions killed: until all accept records", unit: "s", goal: atMost(2) },
+    ],
     samples: { millrace: 2, kafka: 0 },
     async sample(trio, index) {
       await trio.spread("many", MANY);

@@ -6,9 +6,8 @@ import { BROKER_PROPERTIES } from "../load/network_run.ts";
 import type { RunOptions } from "../load/network_run.ts";
 import { formatOutcome } from "../load/report.ts";
 import { runScenario } from "../load/run_scenario.ts";
-import { currentVersion, readRelease, withMeasurement, writeRelease } from "./release_file.ts";
-import type { Measurement } from "./release_file.ts";
-import type { Row } from "./rows.ts";
+import { keepRawData } from "../raw_data.ts";
+import type { Measurement, Row, SingleNode } from "./rows.ts";
 
 const QUICK_WARMUP_MS = 6_000;
 /** What takes so many times as long as planned, and then some, will not end. */
@@ -23,24 +22,23 @@ export interface MeasureOptions {
   readonly commandOf: (row: Row) => string;
   /** JVMs are hardly warmed up: for trying out. */
   readonly quick: boolean;
-  readonly folder: string;
   readonly tell: (line: string) => void;
 }
 
-/** Each row is written as soon as it is there, and so is why there is none. Returns the names of those. */
-export async function measureRows(options: MeasureOptions): Promise<string[]> {
-  const { rows, folder, tell } = options;
-  const failed: string[] = [];
+/** Each row is kept as soon as it is there, and so is why there is none. */
+export async function measureRows(options: MeasureOptions): Promise<SingleNode> {
+  const { rows, tell } = options;
+  const measured: Record<string, Measurement> = {};
   let pool = newPool(options);
   const began = performance.now();
   try {
     for (const [index, row] of rows.entries()) {
       tell(progressLine(rows, index, (performance.now() - began) / 1000));
       const measurement = await measure(row, options, pool);
-      writeRelease(withMeasurement(readRelease(currentVersion(), folder), measurement), folder);
+      measured[row.scenario] = measurement;
+      keepRawData(measured);
       if (measurement.failure === undefined) continue;
       tell(`failed  ${row.scenario}: ${measurement.failure}`);
-      failed.push(row.scenario);
       // Whatever happened to its brokers, the next row gets others.
       await pool.stop();
       pool = newPool(options);
@@ -48,7 +46,7 @@ export async function measureRows(options: MeasureOptions): Promise<string[]> {
   } finally {
     await pool.stop();
   }
-  return failed;
+  return measured;
 }
 
 function newPool({ quick }: MeasureOptions): BrokerPool {

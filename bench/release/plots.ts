@@ -4,17 +4,16 @@ import { curveOf, latencyPlot } from "../../engine/tools/bench/report_html.ts";
 import { shortNumber } from "../../engine/tools/shell/units.ts";
 import type { GrowthCurve } from "../load/grow_scenario.ts";
 import type { Line } from "../load/lines.ts";
-import type { Release } from "./release_file.ts";
 import { GROUPS } from "./rows.ts";
-import { isCpu } from "./table.ts";
+import type { SingleNode } from "./rows.ts";
 
 /** By file name, in the order in which they are shown. */
-export function releasePlots(release: Release): ReadonlyMap<string, string> {
+export function singleNodePlots(measured: SingleNode): ReadonlyMap<string, string> {
   const plots: [string, string][] = [
-    ["speed.svg", speedPlot(release)],
-    ["latency-1k.svg", latencyOf(release, "latency-1k", "1,000 records/s")],
-    ["latency-10k.svg", latencyOf(release, "latency-10k", "10,000 records/s")],
-    ...growthPlots(release),
+    ["speed.svg", speedPlot(measured)],
+    ["latency-1k.svg", latencyOf(measured, "latency-1k", "1,000 records/s")],
+    ["latency-10k.svg", latencyOf(measured, "latency-10k", "10,000 records/s")],
+    ...growthPlots(measured),
   ];
   return new Map(plots.filter(([, plot]) => plot !== "").map(([name, plot]) => [name, plotFile(plot)]));
 }
@@ -31,10 +30,10 @@ interface RatioGroup {
   readonly rows: readonly Ratios[];
 }
 
-function ratioGroups(release: Release): RatioGroup[] {
+function ratioGroups(measured: SingleNode): RatioGroup[] {
   return GROUPS.flatMap(({ title, rows }) => {
     const own = rows.flatMap((row): Ratios[] => {
-      const lines = release.measurements[row.scenario]?.lines ?? [];
+      const lines = measured[row.scenario]?.lines ?? [];
       const [first] = lines;
       // Latencies have plots of their own.
       if (first?.toKafka === undefined || first.toKafka === null || first.better !== "more") return [];
@@ -42,6 +41,10 @@ function ratioGroups(release: Release): RatioGroup[] {
     });
     return own.length === 0 ? [] : [{ title, rows: own }];
   });
+}
+
+export function isCpu({ figure }: Line): boolean {
+  return figure.startsWith("cpu");
 }
 
 function cpuRatio(lines: readonly Line[]): number | null {
@@ -58,8 +61,8 @@ const GROUP = 30;
 const TICKS = [0.01, 0.1, 1, 10, 100, 1000];
 
 /** For each load two dots around Kafka's line: how much is done, and what it costs. */
-function speedPlot(release: Release): string {
-  const groups = ratioGroups(release);
+function speedPlot(measured: SingleNode): string {
+  const groups = ratioGroups(measured);
   const values = groups.flatMap(({ rows }) => rows.flatMap(({ rate, cpu }) => [rate, cpu ?? rate]));
   if (values.length === 0) return "";
   const low = Math.min(0.5, ...values);
@@ -83,7 +86,7 @@ function speedPlot(release: Release): string {
       y += ROW;
     }
   }
-  const about = "relative to Apache Kafka 4.3.1 on the same machine, log scale";
+  const about = "relative to Apache Kafka on the same machine, log scale";
   return `${opening("Throughput and CPU time", about, height, WIDTH)}${content.join("")}</svg>`;
 }
 
@@ -103,8 +106,8 @@ function ratioRow({ title, rate, cpu }: Ratios, y: number, xOf: (value: number) 
 
 type Curves = Readonly<Record<string, readonly { readonly percentile: number; readonly ms: number }[]>>;
 
-function latencyOf(release: Release, scenario: string, title: string): string {
-  const curves = release.measurements[scenario]?.details["curves"] as Curves | undefined;
+function latencyOf(measured: SingleNode, scenario: string, title: string): string {
+  const curves = measured[scenario]?.details["curves"] as Curves | undefined;
   if (curves === undefined) return "";
   const series = Object.entries(curves).map(([name, percentiles]) => curveOf(NAMES[name] ?? name, { percentiles }));
   return latencyPlot(series, `Latency at ${title}`);
@@ -112,9 +115,9 @@ function latencyOf(release: Release, scenario: string, title: string): string {
 
 const NAMES: Readonly<Record<string, string>> = { millrace: "Millrace", kafka: "Apache Kafka" };
 
-function growthPlots(release: Release): [string, string][] {
+function growthPlots(measured: SingleNode): [string, string][] {
   const curves = ["grow", "grow-session"].flatMap((scenario) =>
-    (release.measurements[scenario]?.details["curves"] ?? []) as readonly GrowthCurve[]);
+    (measured[scenario]?.details["curves"] ?? []) as readonly GrowthCurve[]);
   return curves.map(({ title, xTitle, sizes, millrace, kafka }) => {
     const points = (costs: readonly number[]) => sizes.map((size, at) => [size, costs[at]!] as const);
     const series = [{ name: "Millrace", points: points(millrace) }];

@@ -3,40 +3,36 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { shortNumber } from "../../engine/tools/shell/units.ts";
 import { DISTURBED } from "../load/network_run.ts";
-import { markdownTable } from "./markdown.ts";
-import { RESULTS, readRelease } from "./release_file.ts";
-import type { Measurement, Release } from "./release_file.ts";
+import { markdownTable } from "../table.ts";
+import { SINGLE_NODE } from "./plan.ts";
+import { isCpu } from "./plots.ts";
+import { readResult } from "./results.ts";
 import { GROUPS } from "./rows.ts";
-import { isCpu } from "./table.ts";
+import type { Measurement, SingleNode } from "./rows.ts";
 
-export interface ProcessorColumn {
-  readonly release: Release;
-  /** The path prefix under bench/results: empty, or a name with a trailing slash. */
-  readonly folder: string;
-}
-
-/** Reads the results that `--to bench/results/NAME` wrote for this version. */
-export function otherProcessors(version: string): ProcessorColumn[] {
-  return readdirSync(RESULTS, { withFileTypes: true })
-    .filter((entry) => entry.isDirectory())
-    .map(({ name }) => ({ release: readRelease(version, join(RESULTS, name)), folder: `${name}/` }))
-    .filter(({ release }) => Object.keys(release.measurements).length > 0)
-    .sort((one, other) => one.folder.localeCompare(other.folder));
-}
-
-/** Tabulates Millrace/Kafka ratios for the rows that all columns have. `results` is the path to bench/results. */
-export function processorsTable(columns: readonly ProcessorColumn[], results: string): string {
+/**
+ * Tabulates the ratios to Kafka in `root`, and in each of its folders that has the same version. Returns no paragraph
+ * if there is no such folder. `results` is the path from the page to `root`.
+ */
+export function processorsText(root: string, results: string): string[] {
+  const others = readdirSync(root, { withFileTypes: true }).filter((entry) => entry.isDirectory());
+  const columns = ["", ...others.map(({ name }) => `${name}/`).sort()]
+    .flatMap((folder) => {
+      const result = readResult<SingleNode>(SINGLE_NODE.name, join(root, folder));
+      return result === null ? [] : [{ folder, ...result }];
+    })
+    .filter(({ version }, _, [first]) => version === first!.version);
+  if (columns.length < 2) return [];
   const rows = GROUPS.flatMap((group) => {
     const own = group.rows
-      .map(({ scenario, title }) => [title, ...columns.map(({ release }) => cellOf(release.measurements[scenario]))])
+      .map(({ scenario, title }) => [title, ...columns.map(({ data }) => cellOf(data[scenario]))])
       .filter((cells) => !cells.includes(""));
     return own.length === 0 ? [] : [[`**${group.title}**`, ...columns.map(() => "")], ...own];
   });
-  const heads = columns.map(({ folder, release }) => {
-    const { date, processor } = Object.values(release.measurements)[0]!.machine;
-    return `[${processor}, ${date.slice(0, 10)}](${results}${folder}${release.version}.md)`;
-  });
-  return markdownTable(["Millrace / Kafka", ...heads], rows);
+  const heads = columns.map(
+    ({ folder, machine }) => `[${machine.processor}, ${machine.date.slice(0, 10)}](${results}${folder}single-node.md)`,
+  );
+  return ["### By CPU model", markdownTable(["Millrace / Kafka", ...heads], rows)];
 }
 
 /** Returns an empty cell if the row is not a rate or has no Kafka comparison. */

@@ -1,42 +1,88 @@
-/** Writes what people read: tables, plots, and the figures in the manual. */
-import { readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { headlineTable } from "./headlines.ts";
-import { releasePlots } from "./plots.ts";
-import { otherProcessors, processorsTable } from "./processors.ts";
-import { RESULTS } from "./release_file.ts";
-import type { Release } from "./release_file.ts";
-import { figuresText, longTable, putBetweenMarks } from "./table.ts";
+/** Makes the tables and charts from the raw data, and puts the tables between their marks in the manual. */
+import { readFileSync } from "node:fs";
+import { dirname, join, relative } from "node:path";
+import type { ClientRow } from "../clients/table.ts";
+import { HEADLINE_CHART, comparisons, headlineChart, headlineText } from "./headline.ts";
+import { PLAN, SINGLE_NODE } from "./plan.ts";
+import { singleNodePlots } from "./plots.ts";
+import { processorsText } from "./processors.ts";
+import { RESULTS, ROOT, readResult } from "./results.ts";
+import type { Result } from "./results.ts";
+import type { SingleNode } from "./rows.ts";
+import { longTable } from "./single_node_tables.ts";
+import type { Zones } from "./zone_tables.ts";
 
-const ROOT = join(import.meta.dir, "../..");
-/** As seen from docs/reference/benchmark-results.md. */
-const RESULTS_FROM_DOCS = "../../bench/results/";
-
-/** `folder` null: where a release's figures belong, and into the pages; else all of it into that folder. */
-export function renderRelease(release: Release, folder: string | null): void {
-  const plots = releasePlots(release);
-  for (const [name, plot] of plots) writeFileSync(join(folder ?? RESULTS, name), plot);
-  const figures = `# Results for ${release.version}\n\n${longTable(release)}`;
-  writeFileSync(join(folder ?? RESULTS, `${release.version}.md`), figures);
-  if (folder !== null) {
-    writeFileSync(join(folder, "README.md"), `${figuresText(release, [...plots.keys()], "")}\n`);
-    return;
-  }
-  for (const [path, change] of pageChanges(release, [...plots.keys()])) {
-    const page = join(ROOT, path);
-    writeFileSync(page, change(readFileSync(page, "utf8")));
-  }
+interface Passage {
+  readonly name: string;
+  readonly page: string;
+  readonly text: (results: string) => string;
 }
 
-/** By path: the page with this release's figures in it. */
-export function pageChanges(release: Release, plots: readonly string[]): ReadonlyMap<string, (page: string) => string> {
-  const figures = [figuresText(release, plots, RESULTS_FROM_DOCS)];
-  const others = otherProcessors(release.version);
-  if (others.length > 0) {
-    figures.push("### By CPU model", processorsTable([{ release, folder: "" }, ...others], RESULTS_FROM_DOCS));
+/** Returns the files' contents by path. For any folder but bench/results, the tables go into its README.md. */
+export function renderedFiles(folder: string): Map<string, string> {
+  const files = new Map<string, string>();
+  const passages = measuredPassages(folder);
+  const single = readResult<SingleNode>(SINGLE_NODE.name, folder);
+  if (single !== null) {
+    for (const [name, plot] of singleNodePlots(single.data)) files.set(join(folder, name), plot);
+    files.set(join(folder, "single-node.md"), `# One node, Millrace ${single.version}\n\n${longTable(single.data)}`);
   }
-  return new Map([
-    ["docs/reference/benchmark-results.md", (page) => putBetweenMarks(page, "release figures", figures.join("\n\n"))],
-    ["docs/performance/kafka.md", (page) => putBetweenMarks(page, "headline figures", headlineTable(release))],
-  ]);
+  const zones = readResult<Zones>("zones", folder);
+  if (zones !== null) {
+    const clients = ["clients-cluster", "clients"].flatMap(
+      (name) => readResult<{ rows: ClientRow[] }>(name, folder)?.data.rows ?? [],
+    );
+    const all = comparisons(zones.data, clients);
+    files.set(join(folder, HEADLINE_CHART), headlineChart(all, zones.kafkaVersion));
+    const text = (results: string): string => headlineText(all, zones.kafkaVersion, results);
+    passages.unshift({ name: "headline", page: "README.md", text });
+  }
+  if (folder !== RESULTS) {
+    return files.set(
+      join(folder, "README.md"),
+      passages.map(({ name, text }) => `## ${name}\n\n${text("")}\n`).join("\n"),
+    );
+  }
+  for (const { name, page, text } of passages) {
+    const path = join(ROOT, page);
+    const before = files.get(path) ?? readFileSync(path, "utf8");
+    files.set(path, putBetweenMarks(before, name, text(`${relative(dirname(path), RESULTS)}/`)));
+  }
+  return files;
+}
+
+function measuredPassages(folder: string): Passage[] {
+  return PLAN.flatMap(({ name, sections }) => {
+    const result = readResult<never>(name, folder);
+    if (result === null) return [];
+    return sections.map((section) => ({
+      ...section,
+      text: (results: string): string => {
+        const others = section.name === SINGLE_NODE.name ? processorsText(folder, results) : [];
+        return [section.text(result.data, results), sourceLine(name, result, results), ...others].join("\n\n");
+      },
+    }));
+  });
+}
+
+function sourceLine(name: string, { kafkaVersion, machine, version }: Result, results: string): string {
+  const { conditions, date, processor, processors, revision } = machine;
+  const model = conditions.processorModel === null ? "" : ` (${conditions.processorModel})`;
+  const planned = PLAN.find((one) => one.name === name)!.command.join(" ");
+  const peer = /kafka|^clients|^single-node/.test(planned) ? ` and Apache Kafka ${kafkaVersion}` : "";
+  return (
+    `Millrace ${version} (${revision})${peer} on ${processors} CPUs, ${processor}${model}, ${date.slice(0, 10)}: ` +
+    `[command and raw data](${results}${name}.json).`
+  );
+}
+
+export function marksOf(name: string): readonly [begin: string, end: string] {
+  return [`<!--bench:${name}-->`, `<!--/bench:${name}-->`];
+}
+
+function putBetweenMarks(page: string, name: string, text: string): string {
+  const [begin, end] = marksOf(name);
+  const [from, to] = [page.indexOf(begin), page.indexOf(end)];
+  if (from < 0 || to < from) throw new Error(`the manual has no place for the figures: add ${begin} and ${end}`);
+  return `${page.slice(0, from)}${begin}\n${text}\n${page.slice(to)}`;
 }

@@ -1,7 +1,28 @@
 /** What a release is measured by: scenarios of bench/load, in the order and under the names of its table. */
+import type { Line } from "../load/lines.ts";
+import type { MachineFacts } from "../load/machine.ts";
+import type { Outcome } from "../load/report.ts";
+
+export interface Measurement {
+  readonly scenario: string;
+  readonly about: string;
+  readonly machine: MachineFacts;
+  /** What repeats it. */
+  readonly commandLine: string;
+  readonly tookSeconds: number;
+  readonly lines: readonly Line[];
+  readonly notes: readonly string[];
+  /** Every slice, and the commands that were started. */
+  readonly details: Outcome["details"];
+  /** Why there are no lines; absent: there are. */
+  readonly failure?: string;
+}
+
+/** The raw data of the suite single-node, by scenario. */
+export type SingleNode = Readonly<Record<string, Measurement>>;
 
 export interface Row {
-  /** Of a scenario of `bench/load/run.ts`. */
+  /** Of a scenario of the suite load. */
   readonly scenario: string;
   readonly title: string;
   /** Of a whole run, which takes `WHOLE_MINUTES`: fewer minutes mean fewer rounds. */

@@ -7,7 +7,7 @@ import { figuresOf } from "../load/measurement.ts";
 import type { Figures, Measured, Slice } from "../load/measurement.ts";
 import type { Program } from "../load/native_build.ts";
 import { pairedRatio } from "../load/paired_ratio.ts";
-import { bootstrapMedian } from "../load/statistics.ts";
+import { median } from "../../engine/tools/bench/statistics.ts";
 import { startKafka, startMillrace } from "../load/targets.ts";
 import type { BrokerOptions, Target } from "../load/targets.ts";
 import { inRounds } from "../pairs.ts";
@@ -87,10 +87,6 @@ export async function load(
   const measured = await measureWith(generatorCommand(all, program));
   if (measured.errors !== 0) throw new Error(`${target.name}: ${measured.firstProblem}`);
   return measured;
-}
-
-export function median(values: readonly number[]): number {
-  return bootstrapMedian(values, 1).median;
 }
 
 /** Reports each side's medians, and the paired ratios of the first side to each other side. */

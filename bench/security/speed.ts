@@ -7,8 +7,9 @@ import { touchMemory } from "../load/machine.ts";
 import type { Measured } from "../load/measurement.ts";
 import { newDir, removeDir, startMillrace } from "../load/targets.ts";
 import type { Target } from "../load/targets.ts";
-import { KEYS, SLICE_MS, brokerOptions, inPairs, load, median, newTopic, startSecured } from "./sides.ts";
+import { KEYS, SLICE_MS, brokerOptions, inPairs, load, newTopic, startSecured } from "./sides.ts";
 import type { Properties, Run, Side } from "./sides.ts";
+import { median } from "../../engine/tools/bench/statistics.ts";
 
 const OF_REQUESTS = ["requestsPerSecond", "cpuUsPerRequest"] as const;
 const OF_BYTES = ["megabytesPerSecond", "cpuSecondsPerGib"] as const;

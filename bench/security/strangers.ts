@@ -9,8 +9,9 @@ import { STRANGERS } from "../../test/support/broker/strangers.ts";
 import type { Stranger } from "../../test/support/broker/strangers.ts";
 import { identityProvider } from "../../test/support/identity_provider.ts";
 import { newDir } from "../load/targets.ts";
-import { SLICE_MS, load, median, newTopic, startSecured } from "./sides.ts";
+import { SLICE_MS, load, newTopic, startSecured } from "./sides.ts";
 import type { Run, SecuredTarget } from "./sides.ts";
+import { median } from "../../engine/tools/bench/statistics.ts";
 
 const HELD = 1_000;
 const STRANGERS_A_SECOND = 500;

@@ -6,6 +6,7 @@ import type { Machine } from "./machine.ts";
 type Heal = () => Promise<unknown> | void;
 
 export interface Fault {
+  readonly title: string;
   readonly seconds: number;
   /** `peerId` is a healthy node that is not the active controller. */
   begin(machine: Machine, peerId: number): Promise<Heal> | Heal;
@@ -44,18 +45,33 @@ function pause({ node }: Machine): Heal {
   return () => resumed;
 }
 
+async function kill(machine: Machine): Promise<Heal> {
+  await machine.node.kill();
+  return () => machine.restartNode();
+}
+
+/** A kill comes last, because the node's JIT compilers start over. */
 export const FAULTS: ReadonlyMap<string, Fault> = new Map<string, Fault>([
-  ["none", { seconds: SECONDS, begin: () => () => {} }],
-  ["slow-disk", { seconds: SECONDS, begin: slowDisk }],
-  ["slow-cpu", { seconds: SECONDS, begin: slowCpu }],
-  ["lossy", { seconds: SECONDS, begin: (machine) => dropPackets(machine, () => "numgen random mod 100 < 10") }],
-  ["pause", { seconds: SECONDS, begin: pause }],
+  ["none", { title: "No fault", seconds: SECONDS, begin: () => () => {} }],
+  ["slow-disk", { title: "Disk limited to 10 writes/s", seconds: SECONDS, begin: slowDisk }],
+  ["slow-cpu", { title: "CPU limited to 2%", seconds: SECONDS, begin: slowCpu }],
+  [
+    "lossy",
+    {
+      title: "10% packet loss",
+      seconds: SECONDS,
+      begin: (machine) => dropPackets(machine, () => "numgen random mod 100 < 10"),
+    },
+  ],
+  ["pause", { title: "Paused for 3 s", seconds: SECONDS, begin: pause }],
   [
     "cut",
     {
+      title: "Cut from one peer",
       seconds: SILENT_SECONDS,
       begin: (machine, peerId) => dropPackets(machine, (peer) => `ip ${peer} ${hostOf(peerId)}`),
     },
   ],
-  ["off", { seconds: SILENT_SECONDS, begin: (machine) => dropPackets(machine, () => "") }],
+  ["off", { title: "Machine off", seconds: SILENT_SECONDS, begin: (machine) => dropPackets(machine, () => "") }],
+  ["kill", { title: "Process killed", seconds: SECONDS, begin: kill }],
 ]);

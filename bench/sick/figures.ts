@@ -1,6 +1,6 @@
 /** What one client saw during a fault. */
 import { quantile } from "../../engine/tools/bench/statistics.ts";
-import type { Timed } from "./clients.ts";
+import type { ClientName, Timed } from "./clients.ts";
 import { preferredLeaderOf } from "./cluster.ts";
 
 /** A cluster has this long to react before its latency counts as settled. */
@@ -21,6 +21,13 @@ export interface Figures {
   readonly settledP50Ms: number;
   readonly settledP99Ms: number;
   readonly failed: number;
+}
+
+/** One fault on one side. */
+export interface SickRow extends Window {
+  readonly side: string;
+  readonly row: string;
+  readonly figures: readonly (Figures & { readonly client: ClientName })[];
 }
 
 export function figuresOf(all: readonly Timed[], { beganMs, endedMs, sickId }: Window): Figures {

@@ -31,6 +31,7 @@ export class Machine {
   /** Keeps the namespaces, and with them the mount, until this process ends. */
   readonly #holder: Program;
   #node: Program | null = null;
+  #command: readonly string[] = [];
 
   static async create(dir: string, id: number): Promise<Machine> {
     const [disk, image] = [join(dir, `disk${id}`), join(dir, `disk${id}.img`)];
@@ -66,7 +67,12 @@ export class Machine {
     writeFileSync(join(this.#cgroup(name.split(".")[0]!), name), value);
   }
 
+  restartNode(): void {
+    this.startNode(this.#command);
+  }
+
   startNode(command: readonly string[]): void {
+    this.#command = command;
     const enter = CONTROLLERS.map((controller) => `echo $$ > ${this.#cgroup(controller)}/cgroup.procs`).join(" && ");
     this.#node = Program.start(this.inside(["sh", "-c", `${enter} && exec "$@"`, "sh", ...command]), {
       env: LAUNCHER_ENVIRONMENT,

@@ -1,8 +1,9 @@
-/** `bun bench/backup.ts [MB] [PARTITIONS]` times backup and restore against `cp` and `sync` of the same files. */
+/** `bun bench/run.ts backup [MB] [PARTITIONS]` times backup and restore against `cp` and `sync` of the same files. */
 import { scratchDirectory } from "../../engine/io/system/disk_scratch.ts";
 import { startNode } from "../../test/support/backup/world.ts";
 import { batchOf } from "../../test/support/broker/harness.ts";
 import { MAIN } from "../../test/support/cli/harness.ts";
+import { keepRawData } from "../raw_data.ts";
 
 const [megabytes = 1000, partitions = 10] = process.argv.slice(2).map(Number);
 const BATCH_BYTES = 16_000;
@@ -24,10 +25,13 @@ const STEPS = {
   verify: [process.execPath, MAIN, "backup", "--verify", "backups"],
   restore: [process.execPath, MAIN, "restore", "backups", "restored"],
 };
+const rows: string[][] = [];
 for (const [name, command] of Object.entries(STEPS)) {
   const startMs = performance.now();
   const { resourceUsage, stderr, success } = Bun.spawnSync(command, { cwd: root.path });
   if (!success) throw new Error(stderr.toString());
   const [seconds, cpu] = [(performance.now() - startMs) / 1e3, Number(resourceUsage.cpuTime.total) / 1e6];
   console.log(`${name.padEnd(13)} ${seconds.toFixed(2)} s, ${cpu.toFixed(2)} s of processor`);
+  rows.push([name, seconds.toFixed(2), cpu.toFixed(2)]);
 }
+keepRawData({ table: { head: ["", "Elapsed, s", "CPU, s"], rows } });

@@ -1,5 +1,5 @@
 /** Runs real clients at their defaults against Millrace and Apache Kafka, for figures that users can reproduce. */
-import { mkdirSync } from "node:fs";
+import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { measureClients } from "../clients/measure.ts";
 import { startSides } from "../clients/sides.ts";
@@ -9,11 +9,11 @@ import { TOOL_NAMES, clientTools, payloadFile, rdkafkaPerformance } from "../cli
 import { useSameCongestionControl } from "../load/congestion.ts";
 import { machineFacts, machineLine } from "../load/machine.ts";
 import { kafkaLibrary, newDir, otherEntryOf } from "../load/targets.ts";
-import { RESULTS, currentVersion, readRelease, withMeasurement, writeRelease } from "../release/release_file.ts";
-import { renderRelease } from "../release/render.ts";
-import { clientRows } from "../release/table.ts";
+import { keepRawData } from "../raw_data.ts";
+import { render, store } from "../release/publish.ts";
+import { RESULTS, currentData } from "../release/results.ts";
 
-const USAGE = `bun bench/clients.ts [CLIENT...] [options]      clients: ${TOOL_NAMES.join(" ")}; without any, all
+const USAGE = `bun bench/run.ts clients [CLIENT...] [options]      clients: ${TOOL_NAMES.join(" ")}; without any, all
   --nodes N          1, or 3 with replication factor 3; may be repeated (default: both)
   --rounds N         rounds that count (default 10), after --warm-rounds N (default 2)
   --records N        of 1 KiB, in each run (default 1000000 on one node, 400000 on three)
@@ -45,6 +45,8 @@ if (flags.help === true || !isUnderstood) {
   process.exit(flags.help === true ? 0 : 2);
 }
 
+if (flags.publish === true && flags.vs !== undefined) throw new Error("--publish compares with Kafka: leave out --vs");
+
 const tell = (line: string): void => console.error(`  [${Math.round(performance.now() / 1_000)} s] ${line}`);
 const jars = `${await kafkaLibrary()}/*`;
 const rdkafka = rdkafkaPerformance();
@@ -67,28 +69,18 @@ for (const nodes of flags.nodes.map(Number)) {
 }
 
 const machine = machineFacts();
+keepRawData({ rows });
 if (flags.publish === true || flags.to !== undefined) {
-  const folder = flags.to ?? RESULTS;
-  mkdirSync(folder, { recursive: true });
-  const before = readRelease(currentVersion(), folder);
-  const kept = clientRows(before).filter(
-    (old) => !rows.some(({ nodes, title }) => old.nodes === nodes && old.title === title),
-  );
-  const placeOf = (row: ClientRow): number => allTools.findIndex(({ title }) => title === row.title);
-  const release = withMeasurement(before, {
-    scenario: "clients",
-    about: "real clients at their defaults",
-    machine,
-    commandLine: ["bun bench/clients.ts", ...process.argv.slice(2)].join(" "),
-    tookSeconds: Math.round(performance.now() / 1_000),
-    lines: [],
-    notes: [],
-    details: {
-      rows: [...rows, ...kept].toSorted((one, other) => one.nodes - other.nodes || placeOf(one) - placeOf(other)),
-    },
-  });
-  writeRelease(release, folder);
-  renderRelease(release, flags.to ?? null);
+  const folder = flags.to === undefined ? RESULTS : resolve(flags.to);
+  const about = { command: ["clients", ...process.argv.slice(2)], tookSeconds: Math.round(performance.now() / 1_000) };
+  for (const [nodes, own] of Map.groupBy(rows, (row) => row.nodes)) {
+    const name = nodes === 1 ? "clients" : "clients-cluster";
+    const candidates = [...own, ...(currentData<{ rows: ClientRow[] }>(name, folder)?.rows ?? [])];
+    const merged = allTools.flatMap(({ title }) => candidates.find((row) => row.title === title) ?? []);
+    store(name, { ...about, machine, data: { rows: merged } }, folder);
+  }
+  // The tables need Kafka's side.
+  if (flags.vs === undefined) render(folder);
 }
 console.log(
   flags.json === true ? JSON.stringify({ machine, rows }) : `${clientsTable(rows)}\n\n${machineLine(machine)}`,

@@ -1,12 +1,14 @@
 /**
  * The container image: its size, the time from `podman start` to the ready line, and idle memory.
  *
- *   bun bench/container.ts [--rounds 10] [--json]
+ *   bun bench/run.ts container [--rounds 10] [--json]
  */
 import { parseArgs } from "node:util";
 import { ContainerHost, whyNoContainers } from "../../test/support/containers/container_host.ts";
 import { IMAGE } from "../../test/support/containers/image.ts";
 import { Program } from "../../test/support/programs/process.ts";
+import { median } from "../../engine/tools/bench/statistics.ts";
+import { keepRawData } from "../raw_data.ts";
 
 const IDLE_MS = 10_000;
 const START_MS_MAX = 60_000;
@@ -44,10 +46,6 @@ async function idleMemory(host: ContainerHost): Promise<{ idleResidentMiB: numbe
   return { idleResidentMiB: mib("VmRSS"), idleAnonymousMiB: mib("RssAnon") + mib("RssShmem") };
 }
 
-function median(values: readonly number[]): number {
-  return values.toSorted((one, other) => one - other)[values.length >> 1]!;
-}
-
 async function measure(host: ContainerHost, rounds: number): Promise<Record<string, number>> {
   const [broker, empty]: [number[], number[]] = [[], []];
   const emptyCommand = ["sh", "-c", "echo millrace ready; exec sleep 600"];
@@ -74,6 +72,14 @@ if (problem !== null) throw new Error(problem);
 const host = await ContainerHost.start();
 try {
   const figures = await measure(host, rounds);
+  const head = [
+    "Image, MB",
+    "Start until ready, ms",
+    "The same for an empty container",
+    "Idle memory, MiB",
+    "Of that anonymous",
+  ];
+  keepRawData({ table: { head, rows: [Object.values(figures).map((value) => value.toFixed(0))] }, figures });
   if (values.json === true) console.log(JSON.stringify(figures));
   else for (const [name, value] of Object.entries(figures)) console.log(`${name.padEnd(18)} ${value.toFixed(0)}`);
 } finally {

@@ -2,7 +2,7 @@
  * Compares `openDatabase` with bun:sqlite in WAL mode, or with `--node` with node:sqlite on Node.js 24. The source of
  * docs/performance/embedded.md, "The database API".
  *
- *   bun bench/database.ts [--rounds 5] [--only PATTERN] [--node] [--project FOLDER] [--json]
+ *   bun bench/run.ts database [--rounds 5] [--only PATTERN] [--node] [--project FOLDER] [--json]
  *
  * `--project` names a folder that has the package installed; by default it gets this checkout's library-only one.
  */
@@ -14,7 +14,8 @@ import { run } from "../../test/support/programs/process.ts";
 import { BUN, NODE_24, installLibrary, installRuntimes } from "../../test/support/runtimes/runtimes.ts";
 import { newDir, removeDir } from "../load/targets.ts";
 import { inRounds, ratioOf } from "../pairs.ts";
-import { markdownTable } from "../release/markdown.ts";
+import { intervalText, markdownTable } from "../table.ts";
+import { keepRawData } from "../raw_data.ts";
 
 const SIDES = ["millrace", "sqlite"];
 
@@ -102,12 +103,15 @@ for (const { roundsMax = rounds, sides = SIDES, steps, title } of ROWS.filter((r
     millrace: median(ours!),
     sqlite: theirs && median(theirs),
     ratio: theirs && ratioOf(ours!, theirs),
+    samples: { millrace: ours, sqlite: theirs },
   });
 }
 const cells = report.map(({ millrace, ratio, sqlite, title }) => [
   title,
   shortNumber(millrace),
   sqlite === undefined ? "" : shortNumber(sqlite),
-  ratio === undefined ? "" : `${shortNumber(ratio.median)} (${shortNumber(ratio.low)} to ${shortNumber(ratio.high)})`,
+  ratio === undefined ? "" : intervalText(ratio),
 ]);
-console.log(values.json === true ? JSON.stringify(report) : markdownTable(["", "Millrace", "SQLite", "Ratio"], cells));
+const head = ["", "Millrace", "SQLite", "Ratio"];
+keepRawData({ table: { head, rows: cells }, report });
+console.log(values.json === true ? JSON.stringify(report) : markdownTable(head, cells));

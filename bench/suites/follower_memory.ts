@@ -1,4 +1,4 @@
-/** `bun bench/follower_memory.ts [PARTITIONS]` measures the RSS of a follower of many one-record partitions. */
+/** `bun bench/run.ts follower-memory [PARTITIONS]` measures the RSS of a follower of many one-record partitions. */
 import { readFileSync } from "node:fs";
 import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
 import { metadataRequest, metadataResponse } from "../../engine/core/wire/api/03_metadata.ts";

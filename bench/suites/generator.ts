@@ -2,7 +2,7 @@
  * Where the generator of `millrace bench` stops: its lanes and the C generator in turn, in front of the floors,
  * which do next to nothing.
  *
- *   bun bench/load/generator_ceiling.ts [--seconds 2] [--only fetch]
+ *   bun bench/run.ts generator [--seconds 2] [--only fetch]
  */
 import { encodeBatch } from "../../engine/tools/bench/batch.ts";
 import type { LaneSettings, Routed } from "../../engine/tools/bench/lanes.ts";
@@ -21,6 +21,8 @@ import { processCpuSeconds } from "../load/machine.ts";
 import { generatorCommand, measureWith } from "../load/generator.ts";
 import { startBunFloor, startFloor } from "../load/targets.ts";
 import type { Target } from "../load/targets.ts";
+import { keepRawData } from "../raw_data.ts";
+import { shortNumber } from "../../engine/tools/shell/units.ts";
 
 const PRODUCE_VERSION = 9;
 const FETCH_VERSION = 12;
@@ -125,13 +127,16 @@ async function inC(one: Case, target: Target, ms: number): Promise<Reached> {
 const at = process.argv.indexOf("--seconds");
 const ms = 1000 * (at < 0 ? 2 : Number(process.argv[at + 1]));
 const text = ({ requestsPerSecond, megabytesPerSecond, cores }: Reached): string =>
-  `${Math.round(requestsPerSecond)}/s, ${Math.round(megabytesPerSecond)} MB/s, ${cores.toFixed(2)} cores`;
+  `${shortNumber(requestsPerSecond)}/s, ${shortNumber(megabytesPerSecond)} MB/s, ${cores.toFixed(2)} cores`;
 const only = process.argv.indexOf("--only");
+const rows: string[][] = [];
 for (const one of CASES) {
   if (only >= 0 && !one.name.startsWith(process.argv[only + 1]!)) continue;
   const target = await one.start();
   const [first, second] = [await ours(one, target.port, ms), await inC(one, target, ms)];
   console.log(`${one.name}: millrace bench ${text(first)}; C ${text(second)}`);
+  rows.push([one.name, text(first), text(second)]);
   await target.stop();
 }
+keepRawData({ table: { head: ["Load", "`millrace bench`", "C generator"], rows } });
 process.exit(0);

@@ -1,5 +1,5 @@
 /**
- * The load benchmarks: `bun bench/load/run.ts SCENARIO... [--quick] [--json] [--vs kafka]`; `--help` for the
+ * The load benchmarks: `bun bench/run.ts load SCENARIO... [--quick] [--json] [--vs kafka]`; `--help` for the
  * rest. docs/reference/benchmark-results.md tells how to read the figures.
  */
 import { cpus } from "node:os";
@@ -13,7 +13,7 @@ import { NETWORK_SCENARIOS } from "../load/scenarios.ts";
 import { SPECIAL_SCENARIOS } from "../load/special_scenarios.ts";
 import { kafkaLibrary, otherEntryOf } from "../load/targets.ts";
 
-const USAGE = `bun bench/load/run.ts SCENARIO... [options]      ("all" runs every scenario that has a goal)
+const USAGE = `bun bench/run.ts load SCENARIO... [options]      ("all" runs every scenario that has a goal)
   --list               name the scenarios
   --quick              3 rounds of 1 s and nothing thrown out: an indication, not a figure to report
   --rounds N           rounds that must count (default 10)
@@ -122,7 +122,7 @@ async function main(): Promise<void> {
       options.log(`${name} failed: ${message}`);
     }
   }
-  const commandLine = ["bun", "bench/load/run.ts", ...process.argv.slice(2)].join(" ");
+  const commandLine = ["bun bench/run.ts load", ...process.argv.slice(2)].join(" ");
   const report: Report = { commandLine, seed: options.seed, machine: machineFacts(), outcomes };
   if (parsed.flags.has("json")) console.log(JSON.stringify(report, null, 1));
   else console.log(`${machineLine(report.machine)}\n${commandLine}, seed ${options.seed}`);

@@ -1,8 +1,8 @@
 /**
  * Measures the overhead of metrics.
  *
- *   bun bench/metrics.ts page [--topics 100]   a scrape of 10,000 partitions and 1,000 groups with ten offsets each
- *   bun bench/metrics.ts cost [--rounds 20]    small produce and fetch requests, scraped each second vs. no metrics
+ *   bun bench/run.ts metrics page [--topics 100]   a scrape of 10,000 partitions and 1,000 groups with ten offsets each
+ *   bun bench/run.ts metrics cost [--rounds 20]    small produce and fetch requests, scraped each second vs. no metrics
  */
 import { join } from "node:path";
 import { parseArgs } from "node:util";
@@ -20,6 +20,8 @@ import type { Stalls } from "../load/stall_probe.ts";
 import { newDir, startMillrace } from "../load/targets.ts";
 import type { BrokerOptions, Target } from "../load/targets.ts";
 import { inRounds, ratioOf } from "../pairs.ts";
+import { median } from "../../engine/tools/bench/statistics.ts";
+import { keepRawData } from "../raw_data.ts";
 
 const PARTITIONS = 10_000;
 const GROUPS = 1_000;
@@ -50,7 +52,7 @@ async function scrape(): Promise<{ madeMs: number; tookMs: number; bytes: number
 
 function spread(figures: readonly number[]): string {
   const sorted = figures.toSorted((one, other) => one - other).map((figure) => figure.toFixed(1));
-  return `${sorted[sorted.length >> 1]} ms (least ${sorted[0]}, most ${sorted.at(-1)})`;
+  return `${median(figures).toFixed(1)} ms (least ${sorted[0]}, most ${sorted.at(-1)})`;
 }
 
 async function fill(port: number, topicCount: number): Promise<void> {
@@ -103,6 +105,9 @@ async function page(): Promise<void> {
   console.log(
     `processor time, with the probe's: ${cpuMs.toFixed(0)} ms a scrape; memory: ${processMemory(broker.pid).residentMib.toFixed(0)} MiB`,
   );
+  const head = ["Response", "Scrape", "Longest turn of the event loop"];
+  const row = [`${(first.bytes / 1e6).toFixed(1)} MB`, ...[times, turns].map((ms) => `${median(ms).toFixed(1)} ms`)];
+  keepRawData({ table: { head, rows: [row] }, times, turns });
   await broker.stop();
 }
 
@@ -142,5 +147,5 @@ async function cost(): Promise<void> {
   await Promise.all([plain.stop(), measured.stop()]);
 }
 
-if (what !== "page" && what !== "cost") throw new Error("usage: bun bench/metrics.ts page|cost");
+if (what !== "page" && what !== "cost") throw new Error("usage: bun bench/run.ts metrics page|cost");
 await (what === "page" ? page : cost)();

@@ -12,9 +12,10 @@ import { kafkaKind, millraceKind } from "../nodes/kinds.ts";
 import { EVENTS, type Figure, type Row, START } from "../nodes/rows.ts";
 import { type Kind, Trio } from "../nodes/trio.ts";
 import { inRounds } from "../pairs.ts";
+import { keepRawData } from "../raw_data.ts";
 
 const ROW_NAMES = [START, ...EVENTS].map(({ name }) => name);
-const USAGE = `bun bench/nodes.ts [ROW...] [options]      rows: ${ROW_NAMES.join(" ")}; without any, all
+const USAGE = `bun bench/run.ts nodes [ROW...] [options]      rows: ${ROW_NAMES.join(" ")}; without any, all
   --vs kafka           three nodes of Apache Kafka beside, samples in turn
   --samples N          of each row and side, in place of the row's own numbers
   --set KEY=VALUE      a property of Millrace's (flush.mode is os, as Kafka does not sync); may be repeated
@@ -32,6 +33,7 @@ const { positionals: names, values: flags } = parseArgs({
 });
 
 type Samples = Record<Kind["name"], (readonly number[])[]>;
+const lines: (Line & { readonly samples: object })[] = [];
 const trios = new Map<Kind["name"], Trio>();
 
 function millrace(): Kind {
@@ -64,7 +66,8 @@ function print(
     floor: null,
   };
   const line = lineOf(found, goal === undefined ? [] : [{ figure: label, ...goal }]);
-  if (flags.json === true) return console.log(JSON.stringify({ ...line, samples: { millrace: ours, kafka: theirs } }));
+  lines.push({ ...line, samples: { millrace: ours, kafka: theirs } });
+  if (flags.json === true) return console.log(JSON.stringify(lines.at(-1)));
   const numbers = [line.millrace, line.kafka, line.toKafka?.median ?? null].map((value) =>
     value === null ? "-" : shortNumber(value),
   );
@@ -125,6 +128,11 @@ try {
   if (flags.json !== true) printCells("medians", ["millrace", "kafka", "ratio"], "goal");
   await measure(START);
   for (const row of wanted(EVENTS)) await measure(row);
+  const rows = lines.map(({ kafka, label, millrace, unit }) => [
+    `${label.trim()}, ${unit}`,
+    ...[millrace, kafka].map((value) => (value === null ? "" : shortNumber(value))),
+  ]);
+  keepRawData({ table: { head: ["", "Millrace", "Apache Kafka"], rows }, lines });
 } finally {
   await Program.killAll();
 }

@@ -12,8 +12,9 @@ import type { Probed } from "../overload/probe.ts";
 import { produce, produceFrame } from "../overload/producers.ts";
 import type { Tally } from "../overload/producers.ts";
 import { useSameCongestionControl } from "../load/congestion.ts";
+import { keepRawData } from "../raw_data.ts";
 
-const USAGE = `bun bench/overload.ts [options]
+const USAGE = `bun bench/run.ts overload [options]
   --vs kafka         three nodes of Apache Kafka beside, rows in turn
   --steady N,N       producers that send for --seconds (default 4,20,40,200)
   --burst N,N        producers that send five batches each, all at once (default 200,1000)
@@ -41,6 +42,18 @@ const { values: flags } = parseArgs({
   },
 });
 
+type Figures = Readonly<Record<string, string | number>>;
+
+/** The manual's columns. */
+const COLUMNS = {
+  mibPerSecond: "MiB/s",
+  metadataP99Ms: "Metadata p99, ms",
+  lightP99Ms: "Light producer p99, ms",
+  peakMib: "Peak memory, MiB",
+  isrShrinks: "ISR shrinks",
+  closed: "Closed connections",
+};
+
 /** Node 1 leads all topics. The heavy ones share a data directory, and the light one is in the other. */
 interface Side {
   readonly trio: Trio;
@@ -67,7 +80,7 @@ function peakMib(pid: number): number {
   return Math.round(Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))![1]) / 1024);
 }
 
-async function measure({ heavy, light, trio }: Side, producers: number, seconds: number): Promise<object> {
+async function measure({ heavy, light, trio }: Side, producers: number, seconds: number): Promise<Figures> {
   const { port } = trio.leader;
   const ready = Promise.withResolvers<unknown>();
   const command = [process.execPath, join(import.meta.dir, "../overload/probe.ts"), String(port), light];
@@ -121,7 +134,7 @@ try {
   if (kafka !== null) sides.push(await prepare(kafka));
   console.error("warming up");
   for (const side of sides) await measure(side, 20, 2 * seconds);
-  const rows: object[] = [];
+  const rows: Figures[] = [];
   for (const [producers, duration] of loads) {
     for (const side of sides) {
       console.error(`${side.trio.name}: ${producers} producers`);
@@ -129,6 +142,14 @@ try {
       if (flags.json === true) console.log(JSON.stringify(rows.at(-1)));
     }
   }
+  const cells = Array.from(
+    Map.groupBy(rows, ({ load }) => load),
+    ([load, own]) => [
+      String(load),
+      ...Object.keys(COLUMNS).map((column) => own.map((side) => side[column]).join(" / ")),
+    ],
+  );
+  keepRawData({ table: { head: ["Producers", ...Object.values(COLUMNS)], rows: cells }, rows });
   if (flags.json !== true) console.table(rows);
 } finally {
   await Program.killAll();

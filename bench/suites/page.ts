@@ -1,9 +1,9 @@
 /**
  * Measures the cost of the web UI. `view` needs Chromium.
  *
- *   bun bench/page.ts view             load time and transfer size of the first view with 10,000 topics
- *   bun bench/page.ts search           the speed of a search, and how long other clients wait meanwhile
- *   bun bench/page.ts start [MAIN.js]  startup time and idle memory, compared with no web UI or another bundle
+ *   bun bench/run.ts page view             load time and transfer size of the first view with 10,000 topics
+ *   bun bench/run.ts page search           the speed of a search, and how long other clients wait meanwhile
+ *   bun bench/run.ts page start [MAIN.js]  startup time and idle memory, compared with no web UI or another bundle
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -18,6 +18,7 @@ import { LIST, startSite } from "../../test/support/page/site.ts";
 import type { Site } from "../../test/support/page/site.ts";
 import { processMemory } from "../load/machine.ts";
 import { bundledEntry } from "../load/targets.ts";
+import { keepRawData } from "../raw_data.ts";
 
 const root = mkdtempSync(join(tmpdir(), "millrace-page-"));
 const command = [process.execPath, bundledEntry(root)];
@@ -138,7 +139,7 @@ async function start(other?: string): Promise<void> {
 
 try {
   const part = { view, search, start }[process.argv[2] ?? ""];
-  if (part === undefined) throw new Error("usage: bun bench/page.ts view | search | start [MAIN.js]");
+  if (part === undefined) throw new Error("usage: bun bench/run.ts page view | search | start [MAIN.js]");
   await part(process.argv[3]);
   const row = (values: number[]) =>
     Object.fromEntries(
@@ -147,6 +148,9 @@ try {
         Number(quantile(values, share).toFixed(1)),
       ]),
     );
+  const rows = Array.from(figures, ([name, values]) => [name, quantile(values, 0.5).toFixed(0)]);
+  const views = rows.filter(([name]) => !name!.includes("another client"));
+  keepRawData({ table: { head: ["With 10,000 topics", "Median"], rows: views }, samples: Object.fromEntries(figures) });
   console.table(Object.fromEntries(Array.from(figures, ([name, values]) => [name, row(values)])));
 } finally {
   await Program.killAll();

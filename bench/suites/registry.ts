@@ -2,7 +2,7 @@
  * Compares the schema registry with Karapace, which stores its topic in a Millrace broker of its own, so both fsync each
  * registration. The source of the table in docs/performance/schema-registry.md.
  *
- *   MILLRACE_KARAPACE_PYTHON=PATH bun bench/registry.ts [--rounds 3] [--json]
+ *   MILLRACE_KARAPACE_PYTHON=PATH bun bench/run.ts registry [--rounds 3] [--json]
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -18,7 +18,8 @@ import { Rest, avroRecord } from "../../test/support/registry/rest.ts";
 import { NODE_22 } from "../../test/support/runtimes/runtimes.ts";
 import { bundledEntry } from "../load/targets.ts";
 import { inRounds } from "../pairs.ts";
-import { markdownTable } from "../release/markdown.ts";
+import { markdownTable } from "../table.ts";
+import { keepRawData } from "../raw_data.ts";
 
 type Figures = Record<string, number>;
 type Side = "millrace" | "karapace";
@@ -155,20 +156,22 @@ try {
     millrace: millrace!,
     karapace: karapace!,
   }));
-  if (values.json === true) console.log(JSON.stringify({ rows, kit }));
-  else {
-    const cells = rows.map(({ karapace, millrace, title }) => [
+  const head = ["", "Millrace", "Karapace", "Millrace / Karapace"];
+  const cells = [
+    ...rows.map(({ karapace, millrace, title }) => [
       title,
       ...[millrace, karapace].map((one) => shortNumber(one)),
       `${shortNumber(millrace / karapace)} x`,
-    ]);
-    console.log(markdownTable(["", "Millrace", "Karapace", "Millrace / Karapace"], cells));
-    for (const { addedMiB, addedMs, runtime } of kit) {
-      console.log(
-        `On ${runtime}, the registry adds ${addedMs.toFixed(0)} ms and ${addedMiB.toFixed(1)} MiB to testBroker.`,
-      );
-    }
-  }
+    ]),
+    ...kit.map(({ addedMiB, addedMs, runtime }) => [
+      `What the registry adds to \`testBroker\` on ${runtime}`,
+      `${addedMs.toFixed(0)} ms, ${addedMiB.toFixed(1)} MiB`,
+      "",
+      "",
+    ]),
+  ];
+  keepRawData({ table: { head, rows: cells }, rates, starts, kit });
+  console.log(values.json === true ? JSON.stringify({ rows, kit }) : markdownTable(head, cells));
 } finally {
   await Program.killAll();
   rmSync(root, { recursive: true, force: true });

@@ -1,7 +1,7 @@
 /**
  * Compares the installed package on Node.js and Deno with Bun. The source of docs/performance/embedded.md.
  *
- *   bun bench/runtimes.ts [--rounds 5] [--only PATTERN] [--project FOLDER] [--json]
+ *   bun bench/run.ts runtimes [--rounds 5] [--only PATTERN] [--project FOLDER] [--json]
  *
  * `--project` names a folder that has the package installed; by default this checkout is packed and installed.
  */
@@ -26,8 +26,9 @@ import { figuresOf } from "../load/measurement.ts";
 import { BROKER_PROPERTIES, PRODUCE_TOPIC } from "../load/network_run.ts";
 import { NETWORK_SCENARIOS } from "../load/scenarios.ts";
 import { newDir, removeDir } from "../load/targets.ts";
-import { markdownTable } from "../release/markdown.ts";
+import { markdownTable } from "../table.ts";
 import { inRounds, ratioOf } from "../pairs.ts";
+import { keepRawData } from "../raw_data.ts";
 
 /** Measures once. */
 type Slice = () => Promise<number>;
@@ -106,6 +107,7 @@ async function measureRow(row: Row) {
   return RUNTIMES.map(({ name }, at) => ({
     runtime: name,
     median: median(results[at]!),
+    samples: results[at],
     ofBun: at === 0 ? undefined : ratio(at, results[0]),
     ofSqlite: at === 0 ? undefined : ratio(at, results[at + OTHER_RUNTIMES.length]),
   }));
@@ -139,6 +141,6 @@ const cells = report.map(({ results, title }) => [
     ].join("; "),
   ),
 ]);
-console.log(
-  values.json === true ? JSON.stringify(report) : markdownTable(["", ...RUNTIMES.map(({ name }) => name)], cells),
-);
+const head = ["", ...RUNTIMES.map(({ name }) => name)];
+keepRawData({ table: { head, rows: cells }, report });
+console.log(values.json === true ? JSON.stringify(report) : markdownTable(head, cells));

@@ -1,5 +1,5 @@
 /**
- * `bun bench/scaling.ts [--json] [NAME...]` measures node CPU time for six operations at 1x and 10x scale. The scenarios
+ * `bun bench/run.ts scaling [--json] [NAME...]` measures node CPU time for six operations at 1x and 10x scale. The scenarios
  * of a large cluster take minutes, and run only by name, with `--partitions N` and `--sides millrace,kafka`.
  */
 import { parseArgs } from "node:util";
@@ -29,6 +29,8 @@ import { range } from "../scaling/large_run.ts";
 import type { LargeRun } from "../scaling/large_run.ts";
 import { lostBrokers } from "../scaling/lost_brokers.ts";
 import { rollingRestart } from "../scaling/rolling_restart.ts";
+import { keepRawData } from "../raw_data.ts";
+import { shortNumber } from "../../engine/tools/shell/units.ts";
 
 const TIMEOUT_MS = 120_000;
 const PROPERTIES = { "flush.mode": "os", "group.initial.rebalance.delay.ms": "0" };
@@ -302,10 +304,15 @@ if (large.length === 0 && (values.sides ?? values.partitions) !== undefined) {
 }
 if (!positionals.every((name) => names.includes(name))) throw new Error(`NAME: choose from ${names.join(", ")}`);
 const rows: object[] = [];
+const cells: string[][] = [];
 for (const { goal, measure, name, size, what } of SCENARIOS) {
   if (positionals.length > 0 && !positionals.includes(name)) continue;
   const [small, large] = [await measure(size), await measure(10 * size)];
   rows.push({ name, what, sizes: [size, 10 * size], cpuMs: [small, large], ratio: large / small, goal });
+  cells.push([
+    `${what}: ${shortNumber(size)}`,
+    `${shortNumber(small)} ms; ${shortNumber(large)} ms at ten times the size`,
+  ]);
   const line = `${what}: ${small.toFixed(2)} ms at ${size}, ${large.toFixed(2)} ms at ${10 * size}: ${(large / small).toFixed(2)} x (goal ${goal} x)\n`;
   (values.json === true ? process.stderr : process.stdout).write(line);
 }
@@ -315,9 +322,11 @@ for (const { measure, name, size } of large) {
     const figures = await measure(run);
     rows.push({ name, ...run, ...figures });
     const text = Object.entries(figures).map(([figure, value]) => `${figure} ${Number(value.toFixed(2))}`);
+    cells.push([`\`${name}\`, ${side}, ${shortNumber(run.partitions)} partitions`, text.join(", ")]);
     const line = `${name}, ${side}, ${run.partitions} partitions: ${text.join(", ")}\n`;
     (values.json === true ? process.stderr : process.stdout).write(line);
   }
 }
+keepRawData({ table: { head: ["Scenario", "Result"], rows: cells }, rows });
 if (values.json === true) console.log(JSON.stringify({ machine: machineFacts(), rows }));
 process.exit(0);

@@ -1,5 +1,5 @@
 /**
- * What the scrub costs a producer: bun bench/scrub.ts [--rounds 20] [--flush commit|os] [--rate 5000]
+ * What the scrub costs a producer: bun bench/run.ts scrub [--rounds 20] [--flush commit|os] [--rate 5000]
  *
  * One broker with 1 GiB of history receives 1 KB records at a steady rate. Each round measures it without the scrub and
  * at two scrub rates, in alternating order. Ratios pair the slices of the same round.
@@ -17,9 +17,11 @@ import { generatorCommand, measureWith } from "../load/generator.ts";
 import { connect } from "../load/many_partitions.ts";
 import { figuresOf } from "../load/measurement.ts";
 import type { Figures } from "../load/measurement.ts";
-import { bootstrapMedian } from "../load/statistics.ts";
 import { startMillrace } from "../load/targets.ts";
 import { inRounds, ratioOf } from "../pairs.ts";
+import { median } from "../../engine/tools/bench/statistics.ts";
+import { keepRawData } from "../raw_data.ts";
+import { intervalText, markdownTable } from "../table.ts";
 
 const MIB = 1 << 20;
 const HISTORY_BATCHES = 65_536;
@@ -97,17 +99,17 @@ async function slice(mibPerSecond: number): Promise<Slice> {
 function report(slices: readonly (readonly Slice[])[]): void {
   const valuesOf = (rate: number, figure: keyof Slice): number[] =>
     slices[SCRUB_RATES.indexOf(rate)]!.map((one) => one[figure]);
-  for (const scrubRate of SCRUB_RATES) {
-    const medianOf = (figure: keyof Slice): number => bootstrapMedian(valuesOf(scrubRate, figure), 1).median;
-    const ratioText = (figure: keyof Slice): string => {
-      const { high, low, median } = ratioOf(valuesOf(scrubRate, figure), valuesOf(0, figure));
-      return scrubRate === 0 ? "" : `, with / without ${median.toFixed(3)} (${low.toFixed(3)} to ${high.toFixed(3)})`;
-    };
-    console.log(scrubRate === 0 ? "no scrub" : `scrub limited to ${scrubRate} MiB/s`);
-    console.log(`  verified ${medianOf("scrubbedMibPerSecond").toFixed(1)} MiB/s`);
-    for (const figure of ["p50Us", "p99Us"] as const)
-      console.log(`  ${figure} ${medianOf(figure).toFixed(0)}${ratioText(figure)}`);
-  }
+  const head = ["Scrub limit", "Verified, MiB/s", "p50, us", "Ratio (95%)", "p99, us", "Ratio (95%)"];
+  const rows = SCRUB_RATES.map((scrubRate) => [
+    scrubRate === 0 ? "No scrub" : `${scrubRate} MiB/s`,
+    median(valuesOf(scrubRate, "scrubbedMibPerSecond")).toFixed(0),
+    ...(["p50Us", "p99Us"] as const).flatMap((figure) => [
+      median(valuesOf(scrubRate, figure)).toFixed(0),
+      scrubRate === 0 ? "" : intervalText(ratioOf(valuesOf(scrubRate, figure), valuesOf(0, figure))),
+    ]),
+  ]);
+  keepRawData({ table: { head, rows }, slices });
+  console.log(markdownTable(head, rows));
 }
 
 try {

@@ -18,8 +18,10 @@ import { NODE_IDS, createTopics, makeWhole, startNodes, watchChanges } from "../
 import { FAULTS } from "../sick/faults.ts";
 import { SETTLED_SECONDS, figuresOf } from "../sick/figures.ts";
 import { CGROUPS, Machine, createBridge } from "../sick/machine.ts";
+import { keepRawData } from "../raw_data.ts";
+import type { SickRow } from "../sick/figures.ts";
 
-const USAGE = `bun bench/sick.ts [FAULT[@controller]...] [options]   without rows: every fault, on a broker and on the controller
+const USAGE = `bun bench/run.ts sick [FAULT[@controller]...] [options]   without rows: every fault, on a broker and on the controller
   faults           ${[...FAULTS.keys()].join(" ")}
   --vs kafka       also runs the rows on Apache Kafka
   --seconds N      how long each fault lasts, over ${SETTLED_SECONDS} (default 20, and 40 for cut and off)
@@ -71,6 +73,7 @@ const kinds = [millraceKind(process.env["MILLRACE_ENTRY"] ?? bundledEntry(dir), 
 if (flags.vs === "kafka") kinds.push(await kafkaKind());
 const clients = new Clients(dir, kafkaLibs, rdkafka);
 const machines: Machine[] = [];
+const measured: SickRow[] = [];
 const watch = new SystemMachineWatch();
 
 async function measure(side: string, row: string): Promise<void> {
@@ -92,7 +95,9 @@ async function measure(side: string, row: string): Promise<void> {
   await heal();
   const timed = await clients.stop();
   const figures = CLIENTS.map((client) => ({ client, ...figuresOf(timed[client], window) }));
-  if (flags.json === true) return console.log(JSON.stringify({ side, row, ...window, ...changes, ...load, figures }));
+  measured.push({ side, row, ...window, ...changes, ...load, figures });
+  keepRawData({ rows: measured });
+  if (flags.json === true) return console.log(JSON.stringify(measured.at(-1)));
   console.log(`${row}, ${side}: ${changes.removals} removals from ISRs, ${changes.leaderChanges} leader changes`);
   if (changes.movedMs !== null) console.log(`Other nodes led its partitions after ${changes.movedMs} ms.`);
   console.log(`The CPUs were ${load.busyPercent}% busy, with ${load.stealPercent}% steal.`);

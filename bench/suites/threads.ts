@@ -2,7 +2,7 @@
  * How much work leaves the event loop with three threads of each kind, and what that allows on more cores. The source
  * of docs/reference/benchmark-results.md, "More cores".
  *
- *   bun bench/threads.ts [--rounds 6] [--vs CHECKOUT]
+ *   bun bench/run.ts threads [--rounds 6] [--vs CHECKOUT]
  *
  * The other side is this checkout with everything on the loop, or another checkout at its defaults.
  */
@@ -18,9 +18,11 @@ import type { Figures } from "../load/measurement.ts";
 import { BROKER_PROPERTIES, PRODUCE_TOPIC } from "../load/network_run.ts";
 import { startMillrace } from "../load/targets.ts";
 import type { Target } from "../load/targets.ts";
-import { markdownTable } from "../release/markdown.ts";
-import { KEYS, load, median } from "../security/sides.ts";
+import { markdownTable } from "../table.ts";
+import { KEYS, load } from "../security/sides.ts";
 import { inRounds, ratioOf } from "../pairs.ts";
+import { median } from "../../engine/tools/bench/statistics.ts";
+import { keepRawData } from "../raw_data.ts";
 
 interface Row {
   readonly title: string;
@@ -138,12 +140,15 @@ const sides: Side[] = [];
 try {
   sides.push(await start(here, { MILLRACE_IO: "threads" }, { "num.network.threads": "3", "num.io.threads": "3" }));
   sides.push(await (values.vs === undefined ? start(here, { MILLRACE_IO: "inline" }) : start(values.vs, {})));
-  const rows: string[][] = [];
+  const [rows, slices]: [string[][], Figures[][][]] = [[], []];
   for (const [index, row] of ROWS.entries()) {
     console.error(`[${index + 1} of ${ROWS.length}] ${row.title}`);
-    rows.push(cellsOf(row, await measure(row, `threads-${index}`, sides, rounds)));
+    slices.push(await measure(row, `threads-${index}`, sides, rounds));
+    rows.push(cellsOf(row, slices.at(-1)!));
   }
-  console.log(markdownTable(["", "event loop", "all threads", "projected, 8 cores", "projected, 32 cores"], rows));
+  const head = ["", "event loop", "all threads", "projected, 8 cores", "projected, 32 cores"];
+  keepRawData({ table: { head, rows }, slices });
+  console.log(markdownTable(head, rows));
 } finally {
   for (const { target } of sides) await target.stop();
 }

@@ -7,9 +7,10 @@ import { shortNumber } from "../load/report.ts";
 import { catalog } from "../tiered/catalog.ts";
 import { cold, latency } from "../tiered/reads.ts";
 import { replica } from "../tiered/replica.ts";
+import { keepRawData } from "../raw_data.ts";
 
 const ROWS = { cold, latency, replica, catalog };
-const USAGE = `bun bench/tiered.ts [ROW...] [--rounds 7] [--json]      rows: ${Object.keys(ROWS).join(" ")}`;
+const USAGE = `bun bench/run.ts tiered [ROW...] [--rounds 7] [--json]      rows: ${Object.keys(ROWS).join(" ")}`;
 
 const { positionals: names, values: flags } = parseArgs({
   allowPositionals: true,
@@ -20,16 +21,19 @@ if (flags.help === true || names.some((name) => !(name in ROWS))) {
   process.exit(flags.help === true ? 0 : 2);
 }
 console.log(flags.json === true ? JSON.stringify(machineFacts()) : machineLine(machineFacts()));
+const rows: string[][] = [];
 try {
   for (const [row, measure] of Object.entries(ROWS)) {
     if (names.length > 0 && !names.includes(row)) continue;
     // A real store does not share the disk on which the producer waits for fsyncs.
     await using s3 = await new Seaweed(measure === latency ? "/dev/shm" : undefined).start();
     for await (const [label, value] of measure(s3, Number(flags.rounds))) {
+      rows.push([label.trim(), shortNumber(value)]);
       const text = `${row.padEnd(9)}${label.padEnd(72)}${shortNumber(value).padStart(9)}`;
       console.log(flags.json === true ? JSON.stringify({ row, label, value }) : text);
     }
   }
+  keepRawData({ table: { head: ["Measure", "Result"], rows } });
 } finally {
   await Program.killAll();
 }

@@ -20,6 +20,7 @@ import { takeSlice } from "../zones/slice.ts";
 import type { Sample, Timing } from "../zones/slice.ts";
 import { warmUp } from "../zones/warm_up.ts";
 import type { WarmUp } from "../zones/warm_up.ts";
+import { keepRawData } from "../raw_data.ts";
 
 /** Longer than a follower's backoff after a lost connection. */
 const RECONNECT_MS = 2_000;
@@ -107,13 +108,12 @@ try {
 for (const { disturbances, name } of clusters) for (const line of disturbances) print(`${name}: ${line}`);
 if (rows.length > 0) print(LEGEND);
 print(machineLine(machine));
-if (options.isJson) {
-  const about = sides.map(({ cluster, name }) => ({
-    name,
-    properties: cluster.properties,
-    warmUp: warmUps.get(cluster),
-  }));
-  const report = { machine, options, sides: about, rows: results, idleMemory, failure };
-  await Bun.write(Bun.stdout, `${JSON.stringify(report)}\n`);
-}
+const about = sides.map(({ cluster, name }) => ({
+  name,
+  properties: cluster.properties,
+  warmUp: warmUps.get(cluster),
+}));
+const report = { machine, options, sides: about, rows: results, idleMemory, failure };
+keepRawData(report);
+if (options.isJson) await Bun.write(Bun.stdout, `${JSON.stringify(report)}\n`);
 process.exit(failure === null ? 0 : 1);

@@ -2,7 +2,7 @@
  * Compares three-server ensembles of Millrace and Apache ZooKeeper, with fsync and the same client. The source of the
  * table in docs/performance/zookeeper.md.
  *
- *   bun bench/zookeeper.ts [--rounds 3] [--warm-seconds 20] [--json]
+ *   bun bench/run.ts zookeeper [--rounds 3] [--warm-seconds 20] [--json]
  */
 import { readFileSync } from "node:fs";
 import { parseArgs } from "node:util";
@@ -13,8 +13,9 @@ import { ZooClient } from "../../test/support/zookeeper/client.ts";
 import type { Reply } from "../../test/support/zookeeper/client.ts";
 import { Ensemble } from "../../test/support/zookeeper/ensemble.ts";
 import { bundledEntry } from "../load/targets.ts";
-import { markdownTable } from "../release/markdown.ts";
+import { markdownTable } from "../table.ts";
 import { inRounds } from "../pairs.ts";
+import { keepRawData } from "../raw_data.ts";
 
 type Figures = Record<string, number>;
 
@@ -167,8 +168,6 @@ const cells = rows.map((row) => [
   shortNumber(row.apache),
   `${(row.millrace / row.apache).toFixed(2)} x`,
 ]);
-console.log(
-  values.json === true
-    ? JSON.stringify(rows)
-    : markdownTable(["", "Millrace", "ZooKeeper", "Millrace / ZooKeeper"], cells),
-);
+const head = ["", "Millrace", "ZooKeeper", "Millrace / ZooKeeper"];
+keepRawData({ table: { head, rows: cells }, samples: Object.fromEntries(results) });
+console.log(values.json === true ? JSON.stringify(rows) : markdownTable(head, cells));

@@ -71,7 +71,7 @@ export async function* cold(s3: Seaweed, count: number): Figures {
   yield ["one consumer, MiB/s", medianOf(rounds, ({ consumer }) => consumer)];
   for (const side of ["one", "four"] as const) {
     yield [`plain GETs of 4 MiB, ${side} at a time, MiB/s`, medianOf(rounds, (round) => round[side])];
-    yield ["  the consumer through them", medianOf(rounds, (round) => round.consumer / round[side])];
+    yield ["  the consumer relative to them", medianOf(rounds, (round) => round.consumer / round[side])];
   }
 }
 
@@ -146,7 +146,7 @@ export async function* latency(s3: Seaweed, count: number): Figures {
     const what = limitMib === Infinity ? "without a limit" : `at ${limitMib} MiB/s each`;
     yield ["a producer's p99 alone, ms", medianOf(rounds, ({ alone }) => alone)];
     yield [
-      `  beside upload and cold reads ${what}, through that`,
+      `  beside upload and cold reads ${what}, relative to that`,
       medianOf(rounds, (round) => round.beside / round.alone),
     ];
     yield [

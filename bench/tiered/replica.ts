@@ -56,6 +56,6 @@ export async function* replica(s3: Seaweed): Figures {
   const configs = { "remote.storage.enable": "true", "local.retention.bytes": String(LOCAL_MIB * MIB) };
   const tiered = await secondsToJoin(trio, "tiered", configs);
   yield [`  with ${LOCAL_MIB} MiB of it local, s`, tiered];
-  yield ["  through that without tiering", tiered / plain];
+  yield ["  relative to that without tiering", tiered / plain];
   await Promise.all(trio.nodes.map((node) => node.kill()));
 }

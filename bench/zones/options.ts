@@ -1,4 +1,4 @@
-/** The command line of zones.ts. */
+/** The command line of the suite zones. */
 import { parseArgs } from "node:util";
 import { UsageError } from "../../engine/core/model/errors.ts";
 import { WORKLOADS, parseRows } from "./rows.ts";
@@ -6,7 +6,7 @@ import type { Row } from "./rows.ts";
 import { parseSides } from "./sides.ts";
 import type { Timing } from "./slice.ts";
 
-const USAGE = `bun bench/zones.ts [WORKLOAD@RTT_MS[:tls][:packets][:limited|:capped]...] [options]
+const USAGE = `bun bench/run.ts zones [WORKLOAD@RTT_MS[:tls][:packets][:limited|:capped]...] [options]
   without rows       every workload at 2 ms
   workloads          ${[...WORKLOADS.keys()].join(" ")}
   @0                 plain loopback

@@ -7,7 +7,7 @@ import type { ListenOptions } from "../net.ts";
 import type { RawListener } from "../portable_socket.ts";
 import type * as BunSockets from "./bun_socket.ts";
 
-/** On the event loop, Bun's TLS is faster than OpenSSL under the reactor (bench/security.ts). */
+/** On the event loop, Bun's TLS is faster than OpenSSL under the reactor (bench/suites/security.ts). */
 export const HAS_FASTER_TLS: boolean = true;
 
 /** Opens a listening socket. The caller owns the descriptor. */

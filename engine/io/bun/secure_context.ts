@@ -15,7 +15,7 @@ export function secureContextOf(side: TlsSide, checksPeers: boolean): object {
 
 /**
  * For a listener that does not verify clients. Bun accepts PEM directly, which avoids loading node:tls, the main
- * startup cost of TLS (bench/security.ts).
+ * startup cost of TLS (bench/suites/security.ts).
  */
 function serverOnlyContext({ ciphers, own, versions }: TlsSide): Bun.TLSOptions | null {
   const isUsual = ciphers.length === 0 && versions.join() === "TLSv1.2,TLSv1.3";

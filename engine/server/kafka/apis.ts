@@ -43,7 +43,7 @@ export const SHARED_APIS: readonly ServedApi<NodeServices>[] = [
  *
  * Most handlers are loaded by the first request for them: a start then costs no more than what its clients
  * use. The loader names the handler by the API, `listGroups` for ListGroups. What answers a client's
- * first requests, or is pipelined, is there from the start. What an API needs of whoever asks is said in
+ * first requests is there from the start. What an API needs of whoever asks is said in
  * access/table.ts, where each must have its row.
  */
 export const SERVED_APIS: readonly ServedApi[] = [

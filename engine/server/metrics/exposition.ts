@@ -46,7 +46,7 @@ export class Exposition {
   }
 }
 
-/** Writes samples as bytes, because 100,000 strings would create much garbage (bench/metrics.ts). */
+/** Writes samples as bytes, because 100,000 strings would create much garbage (bench/suites/metrics.ts). */
 export class Family {
   readonly #name: Uint8Array;
   /** The name, and what follows it up to the number of a partition. */

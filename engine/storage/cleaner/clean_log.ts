@@ -69,7 +69,7 @@ const BUFFER_BYTES_MIN = 4 * 1024;
  * Cleans one log once:
  *
  *   1  the last offset of each key in the dirty part is taken into a map, until that is full or the part ends
- *   2  segments from the log's start to the map's end are written anew, in groups, without what rules 1 to L
+ *   2  segments from the log's start to the map's end are written anew, in groups, without what rules A to L
  *      of clean_rules drop; each group replaces its segments as soon as it is on the device
  *
  * What is appended meanwhile is not seen. Rejects with CleaningAborted when the log is closed, deleted or

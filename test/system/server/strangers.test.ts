@@ -1,4 +1,4 @@
-/** The memory and work that an unauthenticated client can cost a broker. bench/security.ts measures the same. */
+/** The memory and work that an unauthenticated client can cost a broker. bench/suites/security.ts measures the same. */
 import { afterEach, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

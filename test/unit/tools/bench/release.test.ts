@@ -1,4 +1,5 @@
 import { describe, expect, test } from "bun:test";
+import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { lineOf, linesOf } from "../../../../bench/load/lines.ts";
 import type { Goal } from "../../../../bench/load/lines.ts";
@@ -7,14 +8,13 @@ import type { Measured, Slice } from "../../../../bench/load/measurement.ts";
 import { NETWORK_SCENARIOS } from "../../../../bench/load/scenarios.ts";
 import { SPECIAL_SCENARIOS } from "../../../../bench/load/special_scenarios.ts";
 import { progressLine } from "../../../../bench/release/measure.ts";
-import { headlineTable } from "../../../../bench/release/headlines.ts";
-import { RESULTS, measuredVersion, readRelease, releaseText, withMeasurement } from "../../../../bench/release/release_file.ts";
-import type { Measurement, Release } from "../../../../bench/release/release_file.ts";
-import { processorsTable } from "../../../../bench/release/processors.ts";
-import { pageChanges } from "../../../../bench/release/render.ts";
+import { singleNodePlots } from "../../../../bench/release/plots.ts";
+import { processorsText } from "../../../../bench/release/processors.ts";
+import { readResult, writeResult } from "../../../../bench/release/results.ts";
 import { ROWS, WHOLE_MINUTES } from "../../../../bench/release/rows.ts";
-import { releasePlots } from "../../../../bench/release/plots.ts";
-import { embeddedTable, figuresText, longTable, putBetweenMarks } from "../../../../bench/release/table.ts";
+import type { Measurement, SingleNode } from "../../../../bench/release/rows.ts";
+import { embeddedTable, longTable, singleNodeText } from "../../../../bench/release/single_node_tables.ts";
+import { scratchDirectory } from "../../../../engine/io/system/disk_scratch.ts";
 import { FACTS } from "./load_results.ts";
 
 const NAMES = { millrace: "millrace", kafka: "kafka 4.3.1", floor: "floor produce" };
@@ -43,6 +43,7 @@ function measurement(slices: readonly Slice[]): Measurement {
     about: "",
     machine: {
       processor: "P", processors: 2, memoryGib: 8, kernel: "6", bun: "1", compiler: null, revision: "r", date: "d",
+      conditions: FACTS.conditions,
     },
     commandLine: "bun bench/release.ts",
     tookSeconds: 3,
@@ -52,14 +53,24 @@ function measurement(slices: readonly Slice[]): Measurement {
   };
 }
 
-const RELEASE: Release = { version: "9.9.9", measurements: { "small-100x1": measurement(SLICES) } };
+const RELEASE: SingleNode = { "small-100x1": measurement(SLICES) };
+
+const withMeasurement = (measured: SingleNode, one: Measurement): SingleNode => ({ ...measured, [one.scenario]: one });
+
+function resultOf(data: SingleNode) {
+  return { version: "9.9.9", kafkaVersion: "4", command: [], machine: measurement([]).machine, tookSeconds: 1, data };
+}
 
 test("processors stand side by side, and a lead that the pairs do not show is called noise", () => {
   const close = [90, 130].flatMap((rate, round) => [slice("millrace", round, rate), slice("kafka 4.3.1", round, 100)]);
-  const other = { ...RELEASE, measurements: { "small-100x1": measurement(close), "small-10x10": measurement(close) } };
-  const table = processorsTable([{ release: RELEASE, folder: "" }, { release: other, folder: "other/" }], "results/");
-  expect(table.split("\n")).toEqual([
-    "| Millrace / Kafka | [P, d](results/9.9.9.md) | [P, d](results/other/9.9.9.md) |",
+  using folder = scratchDirectory();
+  writeResult("single-node", resultOf(RELEASE), folder.path);
+  expect(processorsText(folder.path, "results/")).toEqual([]);
+  mkdirSync(`${folder.path}/other`);
+  const other = { "small-100x1": measurement(close), "small-10x10": measurement(close) };
+  writeResult("single-node", resultOf(other), `${folder.path}/other`);
+  expect(processorsText(folder.path, "results/")[1]!.split("\n")).toEqual([
+    "| Millrace / Kafka | [P, d](results/single-node.md) | [P, d](results/other/single-node.md) |",
     "|---|---:|---:|",
     "| **Produce, one 100 B record per request** |  |  |",
     "| 100 connections, one in flight | 2.5 x at 0.417 x the CPU | 1.1 x at 0.94 x the CPU, within the noise |",
@@ -87,15 +98,6 @@ describe("a line", () => {
     const goal = { figure: "start", of: null, bound: "at most", value: 30 } as const;
     expect(lineOf(found, [goal])).toMatchObject({ toKafka: { median: 0.01 }, toFloor: null, verdicts: [{ met: true }] });
   });
-});
-
-test("the line about the machine names what changes figures, where a release has it", () => {
-  const measured = measurement(SLICES);
-  const conditions = { ...FACTS.conditions, congestionControl: "bbr" };
-  const known = { ...measured, machine: { ...measured.machine, conditions } };
-  const text = (one: Measurement): string => figuresText({ version: "9", measurements: { "small-100x1": one } }, [], "");
-  expect(text(measured)).not.toContain("congestion control");
-  expect(text(known)).toContain("Linux 6, Bun 1, d; family 1, model 2, TCP congestion control bbr; load generator");
 });
 
 describe("on a machine that is never calm", () => {
@@ -127,16 +129,11 @@ describe("a release", () => {
   });
 
   test("is written with a line for each slice, and read back as it was", () => {
-    const text = releaseText(RELEASE);
-    expect(JSON.parse(text)).toEqual(RELEASE);
+    using folder = scratchDirectory();
+    writeResult("one", resultOf(RELEASE), folder.path);
+    const text = readFileSync(join(folder.path, "one.json"), "utf8");
+    expect(readResult("one", folder.path)).toEqual(resultOf(RELEASE));
     expect(text.split("\n").filter((line) => line.includes('"latencyUs"'))).toHaveLength(SLICES.length);
-  });
-
-  test("keeps what is not measured again", () => {
-    const other = { ...measurement(SLICES), scenario: "fetch-1m" };
-    const both = withMeasurement(RELEASE, other);
-    expect(Object.keys(both.measurements)).toEqual(["small-100x1", "fetch-1m"]);
-    expect(withMeasurement(both, { ...other, tookSeconds: 9 }).measurements["fetch-1m"]!.tookSeconds).toBe(9);
   });
 
   test("says why a row was not measured, and keeps the others", () => {
@@ -154,8 +151,8 @@ describe("a release", () => {
     expect(progressLine(rows, 1, 1200)).toContain("[2 of 3, about 100 min left] s1: t");
   });
 
-  test("has a table whose ratios are those of its figures, with intervals and without goals", () => {
-    expect(longTable(RELEASE)).toContain("| requests | 250/s | 100/s | 2.5 (2 - 3) | 400/s | 0.625 (0.5 - 0.75) |\n");
+  test("has a table whose ratios are those of its figures, without goals, and without the intervals of two rounds", () => {
+    expect(longTable(RELEASE)).toContain("| requests | 250/s | 100/s | 2.5 | 400/s | 0.625 |\n");
     expect(longTable(RELEASE)).not.toMatch(/goal|missed|at least/);
   });
 
@@ -168,16 +165,16 @@ describe("a release", () => {
       withDetails("latency-1k", { curves: { millrace: percentiles, kafka: percentiles } }),
       withDetails("grow", { curves: [growth] }),
     ].reduce(withMeasurement, RELEASE);
-    const plots = releasePlots(release);
+    const plots = singleNodePlots(release);
     expect([...plots.keys()]).toEqual(["speed.svg", "latency-1k.svg", "grow-segments.svg"]);
     expect(plots.get("speed.svg")).toContain(">2.5 x</text>");
     for (const plot of plots.values()) {
       expect(plot).toStartWith("<svg xmlns=");
       expect(plot).not.toMatch(/NaN|Infinity|undefined/);
     }
-    const text = figuresText(release, [...plots.keys()], "../bench/results/");
+    const text = singleNodeText(release, "../bench/results/");
     expect(text).toContain('<img src="../bench/results/speed.svg" width="100%" alt="speed">');
-    expect(text).toContain("[9.9.9.json](../bench/results/9.9.9.json)");
+    expect(text).toContain("(../bench/results/single-node.md)");
   });
 
   test("shows the embedded log beside its peers", () => {
@@ -185,25 +182,5 @@ describe("a release", () => {
     const release = withMeasurement(RELEASE, { ...measurement([]), scenario: "embedded", details: { table } });
     expect(embeddedTable(release)).toContain("| read back | 2,000,000 | 100 |");
     expect(embeddedTable(RELEASE)).toBe("");
-  });
-
-  test("has a few headlines, of what was measured", () => {
-    const line = { ...RELEASE.measurements["small-100x1"]!.lines[0]!, figure: "idleMib", unit: "MiB" };
-    const release = withMeasurement(RELEASE, { ...measurement([]), scenario: "life", lines: [line] });
-    expect(headlineTable(release).split("\n").slice(2)).toEqual(["| memory, idle | 250 MiB | 100 MiB |"]);
-  });
-
-  test("finds its place in a page, and refuses one without", () => {
-    const page = "a\n<!-- some figures: written by `bun bench/release.ts` -->\nold\n<!-- end of the some figures -->\nb";
-    expect(putBetweenMarks(page, "some figures", "new")).toBe(page.replace("old", "new"));
-    expect(() => putBetweenMarks(page, "other figures", "new")).toThrow("no place");
-  });
-
-  test("is what the pages show", async () => {
-    const release = readRelease(measuredVersion(RESULTS), RESULTS);
-    for (const [path, change] of pageChanges(release, [...releasePlots(release).keys()])) {
-      const page = await Bun.file(join(import.meta.dir, "../../../..", path)).text();
-      expect(change(page), path).toBe(page);
-    }
   });
 });

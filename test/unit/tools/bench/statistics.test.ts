@@ -1,8 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { figuresOf, type Measured, reasonToThrowOut, type Slice } from "../../../../bench/load/measurement.ts";
 import { pairedRatio } from "../../../../bench/load/paired_ratio.ts";
-import { bootstrapMedian } from "../../../../bench/load/statistics.ts";
-import { median, quantile, seededRandom } from "../../../../engine/tools/bench/statistics.ts";
+import { bootstrapMedian, median, quantile, seededRandom } from "../../../../engine/tools/bench/statistics.ts";
 
 const LATENCY = { count: 1, mean: 1, p50: 1, p90: 1, p99: 1, p999: 1, max: 1 };
 const QUIET: Measured = {
@@ -31,11 +30,11 @@ describe("statistics", () => {
   test("the bootstrap interval holds the median, narrows with agreement and repeats with its seed", () => {
     const random = seededRandom(7);
     const noisy = Array.from({ length: 12 }, () => 0.6 + (random() - 0.5) * 0.2);
-    const interval = bootstrapMedian(noisy, 1);
+    const interval = bootstrapMedian(noisy, 1, 4000);
     expect(interval.low).toBeLessThan(interval.median);
     expect(interval.high).toBeGreaterThan(interval.median);
-    expect(bootstrapMedian(noisy, 1)).toEqual(interval);
-    const agreed = bootstrapMedian([0.6, 0.6, 0.6], 1);
+    expect(bootstrapMedian(noisy, 1, 4000)).toEqual(interval);
+    const agreed = bootstrapMedian([0.6, 0.6, 0.6], 1, 4000);
     expect([agreed.low, agreed.high]).toEqual([0.6, 0.6]);
   });
 });

@@ -1,0 +1,2 @@
+// An alias of `bun bench/run.ts page`.
+import "./run.ts";

@@ -1,0 +1,2 @@
+// An alias of `bun bench/run.ts release`.
+import "./run.ts";

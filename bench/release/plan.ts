@@ -1,0 +1,95 @@
+/** What a release measures, and where the manual shows it. */
+import type { ClientRow } from "../clients/table.ts";
+import { markdownTable } from "../table.ts";
+import type { Table } from "../table.ts";
+import { clientsSummary } from "./client_tables.ts";
+import { failuresTable } from "./failure_table.ts";
+import type { SingleNode } from "./rows.ts";
+import { embeddedTable, singleNodeText } from "./single_node_tables.ts";
+import { ZONE_ROWS, zonesTable } from "./zone_tables.ts";
+
+export interface Section {
+  /** Of the marks between which it stands. */
+  readonly name: string;
+  readonly page: string;
+  /** `results` is the path from the page to the raw data and the charts, with a final slash. */
+  readonly text: (data: never, results: string) => string;
+}
+
+export interface PlannedMeasurement {
+  readonly name: string;
+  /** What follows `bun bench/run.ts`. */
+  readonly command: readonly string[];
+  /** On two cores. */
+  readonly minutes: number;
+  readonly sections: readonly Section[];
+}
+
+const KAFKA = "docs/performance/kafka.md";
+const FEATURES = "docs/performance/features.md";
+const EMBEDDED = "docs/performance/embedded.md";
+const DETAILS = "docs/reference/benchmark-results.md";
+const COSTS = "docs/internals/costs.md";
+
+const ownTable = ({ table }: { table: Table }): string => markdownTable(table.head, table.rows);
+const clientsText = ({ rows }: { rows: ClientRow[] }): string => clientsSummary(rows);
+
+function plan(
+  name: string,
+  minutes: number,
+  command: string,
+  page: string,
+  text: Section["text"] = ownTable,
+): PlannedMeasurement {
+  return { name, minutes, command: command.split(" "), sections: [{ name, page, text }] };
+}
+
+const ZONES =
+  `zones ${Object.keys(ZONE_ROWS).join(" ")} --sides millrace,os,kafka,kafka-tuned ` +
+  "--seconds 4 --warm-kafka 420 --warm-millrace 80";
+const LIMITED =
+  "zones keyed@2:limited keyed-consumed@2:limited bulk@2:limited keyed@2:capped " +
+  "--sides four-brokers,millrace,kafka,kafka:6:8:2 --threads --thread-share 0.025 --lead 8 --seconds 10 " +
+  "--warm-millrace 150 --warm-kafka 300";
+
+export const SINGLE_NODE: PlannedMeasurement = {
+  name: "single-node",
+  minutes: 35,
+  command: ["single-node", "--minutes", "29"],
+  sections: [
+    { name: "single-node", page: DETAILS, text: singleNodeText },
+    { name: "embedded-log", page: EMBEDDED, text: (data: SingleNode) => embeddedTable(data) },
+  ],
+};
+
+export const PLAN: readonly PlannedMeasurement[] = [
+  plan("zones", 30, ZONES, KAFKA, zonesTable),
+  plan("clients", 10, "clients --nodes 1 --records 500000 --rounds 6", KAFKA, clientsText),
+  plan(
+    "clients-cluster",
+    3,
+    "clients rdkafka-producer --nodes 3 --records 120000 --rounds 6 --warm-rounds 10",
+    KAFKA,
+    clientsText,
+  ),
+  SINGLE_NODE,
+  plan("failures", 30, "sick --vs kafka", "docs/performance/failures.md", failuresTable),
+  plan("brokers", 25, LIMITED, DETAILS, zonesTable),
+  plan("threads", 4, "threads", DETAILS),
+  plan("nodes", 4, "nodes restart catch-up partitions --vs kafka", DETAILS),
+  plan("overload", 4, "overload --vs kafka --steady 4,40 --seconds 10", DETAILS),
+  plan("generator", 1, "generator", DETAILS),
+  plan("scaling", 5, "scaling", COSTS),
+  plan("large-cluster", 12, "scaling lost-brokers lost-brokers-of-quorum rolling-restart idle", COSTS),
+  plan("database", 12, "database --rounds 3", EMBEDDED),
+  plan("runtimes", 5, "runtimes", EMBEDDED),
+  plan("registry", 3, "registry", "docs/performance/schema-registry.md"),
+  plan("zookeeper", 3, "zookeeper", "docs/performance/zookeeper.md"),
+  plan("tiered", 10, "tiered", "docs/performance/tiered-storage.md"),
+  plan("security", 4, "security --vs-kafka --rounds 6", "docs/performance/security.md"),
+  plan("scrub", 3, "scrub", FEATURES),
+  plan("metrics", 1, "metrics page", FEATURES),
+  plan("backup", 1, "backup", FEATURES),
+  plan("page", 1, "page view", FEATURES),
+  plan("container", 2, "container", FEATURES),
+];

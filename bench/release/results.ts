@@ -1,0 +1,53 @@
+/** The raw data in bench/results: one file for each measurement. All tables and charts are made from these. */
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { homedir } from "node:os";
+import { join } from "node:path";
+import type { MachineFacts } from "../load/machine.ts";
+
+export interface Result<Data = unknown> {
+  readonly version: string;
+  readonly kafkaVersion: string;
+  /** What follows `bun bench/run.ts`. */
+  readonly command: readonly string[];
+  /** As it was when the measurement began. */
+  readonly machine: MachineFacts;
+  readonly tookSeconds: number;
+  readonly data: Data;
+}
+
+export const ROOT = join(import.meta.dir, "../..");
+export const RESULTS = join(ROOT, "bench/results");
+
+export function currentVersion(): string {
+  return (JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as { version: string }).version;
+}
+
+export function readResult<Data>(name: string, folder: string): Result<Data> | null {
+  const path = join(folder, `${name}.json`);
+  return existsSync(path) ? (JSON.parse(readFileSync(path, "utf8")) as Result<Data>) : null;
+}
+
+/** The data that a partial run may add to. That of another version is replaced whole. */
+export function currentData<Data>(name: string, folder: string): Data | null {
+  const result = readResult<Data>(name, folder);
+  return result?.version === currentVersion() ? result.data : null;
+}
+
+/** Paths lose the names of this machine's folders. */
+export function writeResult(name: string, result: Result, folder: string): void {
+  const text = jsonText(result, "").replaceAll(`${ROOT}/`, "").replaceAll(`${homedir()}/`, "~/");
+  writeFileSync(join(folder, `${name}.json`), `${text}\n`);
+}
+
+/** One line for each item of a list, so that the difference between two runs can be read. */
+function jsonText(value: unknown, indent: string): string {
+  if (value === null || typeof value !== "object") return JSON.stringify(value);
+  const lines = Array.isArray(value)
+    ? value.map((item) => JSON.stringify(item))
+    : Object.entries(value)
+        .filter(([, field]) => field !== undefined)
+        .map(([name, field]) => `${JSON.stringify(name)}: ${jsonText(field, `${indent} `)}`);
+  const [open, close] = Array.isArray(value) ? "[]" : "{}";
+  if (lines.length === 0) return `${open}${close}`;
+  return `${open}\n${lines.map((line) => `${indent} ${line}`).join(",\n")}\n${indent}${close}`;
+}

@@ -1,0 +1,81 @@
+/** The figures that the manual shows come from the raw data in bench/results. */
+import { expect, test } from "bun:test";
+import { readFileSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import { failuresTable } from "../../../../bench/release/failure_table.ts";
+import { comparisons, headlineChart, headlineText } from "../../../../bench/release/headline.ts";
+import { PLAN } from "../../../../bench/release/plan.ts";
+import { marksOf, renderedFiles } from "../../../../bench/release/render.ts";
+import { RESULTS, ROOT } from "../../../../bench/release/results.ts";
+import { zonesTable } from "../../../../bench/release/zone_tables.ts";
+import { resultOf } from "../../../../bench/zones/report.ts";
+import { parseRows } from "../../../../bench/zones/rows.ts";
+import type { Sample } from "../../../../bench/zones/slice.ts";
+
+test("the pages and charts are what the raw data gives", () => {
+  const files = renderedFiles(RESULTS);
+  expect([...files.keys()]).toContain(join(ROOT, "README.md"));
+  for (const [path, text] of files) expect(readFileSync(path, "utf8"), path).toBe(text);
+});
+
+test("each stored result is planned, and each planned one has its place in the manual", () => {
+  const stored = readdirSync(RESULTS).filter((name) => name.endsWith(".json"));
+  expect(PLAN.map(({ name }) => `${name}.json`)).toEqual(expect.arrayContaining(stored));
+  for (const { name, page } of PLAN.flatMap(({ sections }) => sections)) {
+    for (const mark of marksOf(name)) expect(readFileSync(join(ROOT, page), "utf8"), page).toContain(mark);
+  }
+});
+
+/** Each figure is a side's throughput, and its latency as well. */
+function zoneRow(title: string, ...figures: number[]) {
+  const sample = (figure: number) =>
+    ({
+      recordsPerSecond: figure,
+      megabytesPerSecond: figure,
+      ackP99Ms: figure,
+      cpuMicrosPerRecord: 1,
+      jitPercent: 0,
+    }) as Sample;
+  return resultOf(
+    parseRows([title], false)[0]!,
+    ["millrace", "kafka", "kafka-tuned"],
+    figures.map((one) => [sample(one)]),
+  );
+}
+
+const ZONES = {
+  rows: [zoneRow("defaults@2", 30, 10, 20), zoneRow("keyed@2", 10, 20, 5), zoneRow("steady@20", 10, 40, 80)],
+};
+
+test("a ratio is to the better Kafka", () => {
+  const ratios = zonesTable(ZONES)
+    .split("\n")
+    .slice(2)
+    .map((line) => line.split(" | ")[4]);
+  expect(ratios).toEqual(["1.50 (1.50-1.50)", "0.50 (0.50-0.50)", "0.25 (0.25-0.25)"]);
+});
+
+test("the headline names the losses, and a lower latency is a win", () => {
+  const all = comparisons(ZONES, []);
+  expect(all.map(({ factor }) => factor)).toEqual([1.5, 0.5, 4]);
+  expect(headlineText(all, "9.9", "")).toContain("**1.5 times the throughput of Apache Kafka 9.9**");
+  expect(headlineText(all, "9.9", "")).toContain(
+    "Millrace loses on three nodes with keyed records over 100 partitions.",
+  );
+  expect(
+    headlineChart(all, "9.9")
+      .match(/<rect [^>]*class="f\d"/g)!
+      .map((bar) => bar.at(-2)),
+  ).toEqual(["0", "1", "0"]);
+});
+
+test("the table of failures has both sides in each cell, and counts failed records", () => {
+  const row = (side: string, ms: number, failed: number) => {
+    const figures = { othersLongestMs: ms, ownLongestMs: 2 * ms, settledP50Ms: 0, settledP99Ms: 3 * ms, failed };
+    const clients = (["java", "java-2s", "librdkafka"] as const).map((client) => ({ client, ...figures }));
+    return { side, row: "kill", beganMs: 0, endedMs: 1, sickId: 1, figures: clients };
+  };
+  const text = failuresTable({ rows: [row("millrace", 1, 1), row("kafka", 10, 0)] });
+  expect(text).toContain("| Process killed | 1 / 10 | 2 / 20 | 3 / 30 | 3 / 30 | 3 / 30 |");
+  expect(text).toEndWith("Failed records: 3 / 0.");
+});
