@@ -6,7 +6,6 @@ import { isCidr, parseRange } from "../../core/model/cidr.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
-import { UPGRADE_COMMAND } from "../../cluster/metadata/release_features.ts";
 import type { Outcome, Plan, PlanContext } from "../../cluster/metadata/plans/plan.ts";
 import { DONE, refused } from "../../cluster/metadata/plans/plan.ts";
 import type { StoredAcl } from "../../cluster/metadata/preserved.ts";
@@ -194,7 +193,7 @@ function hostRefusal(host: string, metadataVersion: number): Outcome | null {
     return refused(
       ErrorCode.UNSUPPORTED_VERSION,
       "CIDR-based ACL host patterns require metadata version 4.4-IV1 or higher. " +
-        `Once all nodes are upgraded, raise it with \`${UPGRADE_COMMAND}\`.`,
+        "Once all nodes are upgraded, raise it with `millrace features upgrade --release-version 4.4`.",
     );
   }
   const range = parseRange(host);
