@@ -303,7 +303,7 @@ export class BrokerConfig {
       .map((name) => `${name} holds a \${...} placeholder as text: name its provider in config.providers`);
     const general = [...literal, ...ignoredConsumerAssignors(this.list("group.consumer.assignors"))];
     // Most starts set none of these, and need not load the table of all configs.
-    if (!names.some((name) => /^(ssl|sasl|security|listener\.name)\./.test(name))) return general;
+    if (!names.some((name) => /^(ssl|sasl|security|principal|listener\.name)\./.test(name))) return general;
     return [...general, ...ineffectiveSecurity(this, names)];
   }
 

@@ -15,7 +15,8 @@ export interface SecurityConfig {
 
 const LISTENER_PREFIX = /^listener\.name\.([^.]+)\./;
 /** Java-specific settings that could restrict access in Kafka. */
-const JAVA_ONLY = /^(security\.providers|ssl\.trustmanager\.algorithm|sasl\.login\.class)$/;
+const JAVA_ONLY =
+  /^(security\.providers|ssl\.trustmanager\.algorithm|(sasl\.login|principal\.builder|ssl\.engine\.factory)\.class)$/;
 /** Settings that show that the operator intends to secure a listener. */
 const PROTECTING = /^(ssl\.(keystore\.(location|key)|client\.auth)|sasl\.(enabled\.mechanisms|jaas\.config))$/;
 

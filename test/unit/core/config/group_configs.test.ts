@@ -30,6 +30,11 @@ test("Kafka's consumer assignors may be named by class, and a custom class is re
   expect(config!.ineffective).toEqual([expect.stringContaining("com.example.Assignor")]);
 });
 
+test.each(["principal.builder.class", "ssl.engine.factory.class"])("%s is reported on a plaintext listener", (name) => {
+  const { config } = parse({ [name]: "com.example.Plugin" });
+  expect(config!.ineffective).toEqual([`${name} has no effect: Java classes cannot be loaded`]);
+});
+
 test("internal broker configs are accepted, and those without effect are named", () => {
   const inert = {
     "group.consumer.assignor.offload.enable": "false",
