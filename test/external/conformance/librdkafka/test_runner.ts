@@ -27,7 +27,7 @@ export interface TestChoice {
 }
 
 /** The version of Kafka that we say to be: librdkafka's tests choose by it what to try. */
-const KAFKA_VERSION = "4.3.1";
+const KAFKA_VERSION = "4.4.0";
 /** Within a test librdkafka has its own limits, of 30 s and more. */
 const TEST_TIMEOUT_MS = 300_000;
 /** Several at a time on a small machine: its own limits are written for one. */
