@@ -83,26 +83,29 @@ describe.skipIf(WHY_NOT !== null)("SeaweedFS", () => {
     expect(await problemsIn(broker.dataDir)).toBe("");
   });
 
-  test.each(["651d1347", "ca4ec91c", "95c8e38c"])("restores a backup that %s wrote to a bucket", async (release) => {
-    await mustRun([
-      "tar",
-      "-xzf",
-      join(import.meta.dir, `../../support/golden/millrace-${release}/bucket.tar.gz`),
-      `--one-top-level=${release}`,
-      "-C",
-      s3.root,
-    ]);
-    const objects = join(s3.root, release, "bucket");
-    for (const key of new Bun.Glob("**").scanSync(objects))
-      await s3.store().put(`${release}/${key}`, bytesSource(await Bun.file(join(objects, key)).bytes()));
-    expect(await command("restore", `s3://logs/${release}/golden`, `promised-${release}`)).toMatchObject({
-      code: 0,
-      stderr: "",
-    });
-    const broker = await serve(`promised-${release}`);
-    expect(await new TieredTopic(broker).consume()).toEqual((await Bun.file(`${objects}.json`).json()) as string[]);
-    await broker.stop();
-  });
+  test.each(["651d1347", "ca4ec91c", "95c8e38c", "6b3b8b87"])(
+    "restores a backup that %s wrote to a bucket",
+    async (release) => {
+      await mustRun([
+        "tar",
+        "-xzf",
+        join(import.meta.dir, `../../support/golden/millrace-${release}/bucket.tar.gz`),
+        `--one-top-level=${release}`,
+        "-C",
+        s3.root,
+      ]);
+      const objects = join(s3.root, release, "bucket");
+      for (const key of new Bun.Glob("**").scanSync(objects))
+        await s3.store().put(`${release}/${key}`, bytesSource(await Bun.file(join(objects, key)).bytes()));
+      expect(await command("restore", `s3://logs/${release}/golden`, `promised-${release}`)).toMatchObject({
+        code: 0,
+        stderr: "",
+      });
+      const broker = await serve(`promised-${release}`);
+      expect(await new TieredTopic(broker).consume()).toEqual((await Bun.file(`${objects}.json`).json()) as string[]);
+      await broker.stop();
+    },
+  );
 
   test("takes incremental backups, one at a time, and gives them back", async () => {
     const [broker, target] = [await serve("plain"), "s3://logs/backups/one"];

@@ -8,6 +8,7 @@ test.each([
   ["4e6a637", "test_kit.ts"],
   ["ca4ec91c", "database_api.ts"],
   ["95c8e38c", "keys_api.ts"],
+  ["6b3b8b87", "maintenance_api.ts"],
 ])(
   "a program written for %s runs; `npm run typecheck` shows that it compiles",
   (_release, file) => {

@@ -3,8 +3,13 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Program, freePort } from "../../support/programs/process.ts";
+import { until } from "../../support/programs/until.ts";
+import { ask } from "./asking.ts";
+import { FixedService } from "./fixed_service.ts";
 
 const START_MS_MAX = 180_000;
+/** The brokers of a machine derive their ports, so they get a host of their own. */
+const MACHINE = { host: "127.77.4.1", port: 19_092 };
 
 /** Returns one line for each route, request field and metric. */
 export async function httpSurfaceOf(root: string): Promise<string[]> {
@@ -16,7 +21,8 @@ export async function httpSurfaceOf(root: string): Promise<string[]> {
     `web UI ${name}`,
     ...Object.keys(fields).map((field) => `web UI ${name} ${field}`),
   ]);
-  return [...calls, ...(await controlRoutes(main)), ...(await metricNames(main))];
+  const metrics = new Set([...(await metricNames(main)), ...(await optionalMetricNames(root))]);
+  return [...calls, ...(await controlRoutes(main)), ...metrics];
 }
 
 /** The control API lists its routes in the response to an unknown route. */
@@ -51,12 +57,35 @@ async function metricNames(main: string): Promise<string[]> {
     Bun.spawnSync([process.execPath, main, "produce", ...at], { stdin: Buffer.from("v\n") });
     const health = await fetch(`http://127.0.0.1:${healthPort}/health`);
     const page = await (await fetch(`http://127.0.0.1:${healthPort}/metrics`)).text();
-    return [
-      `GET /health ${health.status}`,
-      ...[...page.matchAll(/^# TYPE (.*)$/gm)].map(([, named]) => `metric ${named}`),
-    ];
+    return [`GET /health ${health.status}`, ...metricsIn(page)];
   } finally {
     await program.stop();
     rmSync(dir, { recursive: true, force: true });
   }
+}
+
+/** Some metrics exist only with several brokers, a tiered store, or share groups. */
+async function optionalMetricNames(release: string): Promise<string[]> {
+  const root = mkdtempSync(join(tmpdir(), "millrace-surface-"));
+  const flags = ["--brokers", "2", "--remote", join(root, "remote"), "--health-port", String(MACHINE.port + 2)];
+  try {
+    await using service = await FixedService.start(release, join(root, "data"), MACHINE, flags);
+    await service.says("topics --create --topic tiered --config remote.storage.enable=true");
+    await service.says("produce --topic tiered", "v\n");
+    const client = await service.connect();
+    await ask(client, "FindCoordinator", { keyType: 2, coordinatorKeys: ["g:AAAAAAAAAAAAAAAAAAAAAQ:0"] });
+    client.close();
+    let page = "";
+    await until("the optional metrics appear", async () => {
+      page = await (await fetch(`http://${MACHINE.host}:${MACHINE.port + 2}/metrics`)).text();
+      return page.includes("millrace_dead_letter_") && page.includes("millrace_remote_copy_lag_");
+    });
+    return metricsIn(page);
+  } finally {
+    rmSync(root, { recursive: true, force: true });
+  }
+}
+
+function metricsIn(page: string): string[] {
+  return [...page.matchAll(/^# TYPE (.*)$/gm)].map(([, named]) => `metric ${named}`);
 }

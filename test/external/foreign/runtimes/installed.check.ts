@@ -89,8 +89,8 @@ test.each([NODE_22, NODE_24])("a program written for 651d1347 runs on $name", as
   expect((await program(runtime, ["promises/nodejs.mjs", newDir()])).stdout).toBe("all as it was\n".repeat(2));
 });
 
-test.each([NODE_22, NODE_24])("programs written for ca4ec91c and 95c8e38c run on $name", async (runtime) => {
-  for (const name of ["database_api", "keys_api"]) {
+test.each([NODE_22, NODE_24])("programs written for ca4ec91c and later run on $name", async (runtime) => {
+  for (const name of ["database_api", "keys_api", "maintenance_api"]) {
     await Bun.build({
       entrypoints: [join(ROOT, `test/system/promises/${name}.ts`)],
       outdir: join(cwd, "promises"),

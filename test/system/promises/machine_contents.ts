@@ -1,0 +1,21 @@
+/** What the golden machine with two brokers holds. */
+import type { FixedService } from "./fixed_service.ts";
+
+/** Only machine.test.ts may use this host. */
+export const MACHINE = { host: "127.77.2.1", port: 19_092 };
+export const TWO_BROKERS = ["--brokers", "2"];
+/** The replica assignment of each topic. Partition 1 of `split` exists only in the second broker's directory. */
+export const ASSIGNMENTS = { split: "1,2", mirrored: "1:2,2:1" };
+
+export function valuesFor(topic: string, partition: number, round: string): string[] {
+  return [0, 1, 2].map((number) => `${topic} ${partition} ${round} ${number}`);
+}
+
+export async function writeRound(service: FixedService, round: string): Promise<void> {
+  for (const topic of Object.keys(ASSIGNMENTS)) {
+    for (const partition of [0, 1]) {
+      const lines = `${valuesFor(topic, partition, round).join("\n")}\n`;
+      await service.says(`produce --topic ${topic} --partition ${partition}`, lines);
+    }
+  }
+}
