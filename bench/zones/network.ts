@@ -1,5 +1,6 @@
 /** Delays the traffic of the brokers' ports. The kernel diverts it, so warm brokers can move from path to path. */
 import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { Program, mustRun } from "../../test/support/programs/process.ts";
 import { buildProgram } from "../load/native_build.ts";
 import type { Path } from "./rows.ts";
@@ -40,7 +41,9 @@ export class Network {
   }
 
   async #startProxy(): Promise<Program> {
-    const proxy = await startDelay([buildProgram("delay_proxy"), PROXY_HOST, ...this.#ports.map(String)]);
+    // A network does not wait for a CPU.
+    const command = ["nice", "-n", "-15", process.execPath, join(import.meta.dir, "proxy.ts")];
+    const proxy = await startDelay([...command, PROXY_HOST, ...this.#ports.map(String)]);
     await this.#redirect("-A");
     return proxy;
   }

@@ -10,11 +10,14 @@ export interface Route {
 }
 
 export interface DelayProxy {
+  /** Applies to the bytes that arrive from now on. */
+  setRoundTrip(rttMs: number): void;
   stop(): Promise<void>;
 }
 
 interface Setup {
   readonly routes: readonly Route[];
+  readonly host: string;
   readonly delayMs: number;
   /** For each direction of a connection. */
   readonly queuedBytesMax: number;
@@ -23,8 +26,13 @@ interface Setup {
 const READY_MS_MAX = 60_000;
 const QUEUED_BYTES_MAX = 32 * 2 ** 20;
 
-export async function startDelayProxy(routes: readonly Route[], rttMs: number): Promise<DelayProxy> {
-  const workerData: Setup = { routes, delayMs: rttMs / 2, queuedBytesMax: QUEUED_BYTES_MAX };
+/** The proxy listens on `host` and connects from it. Its targets are on 127.0.0.1. */
+export async function startDelayProxy(
+  routes: readonly Route[],
+  rttMs: number,
+  host = "127.0.0.1",
+): Promise<DelayProxy> {
+  const workerData: Setup = { routes, host, delayMs: rttMs / 2, queuedBytesMax: QUEUED_BYTES_MAX };
   const source = `(${serve.toString()})(require("node:net"), require("node:worker_threads"))`;
   const worker = new Worker(source, { eval: true, workerData });
   const stop = async (): Promise<void> => void (await worker.terminate());
@@ -34,12 +42,14 @@ export async function startDelayProxy(routes: readonly Route[], rttMs: number): 
     await stop();
     throw error;
   }
-  return { stop };
+  return { setRoundTrip: (ms) => worker.postMessage(ms / 2), stop };
 }
 
 /** Runs from its source text, which works in a bundle and in the single executable. So it may use no outer name. */
 function serve(net: typeof Net, threads: typeof Threads): void {
-  const { delayMs, queuedBytesMax, routes } = threads.workerData as Setup;
+  const { host, queuedBytesMax, routes } = threads.workerData as Setup;
+  let { delayMs } = threads.workerData as Setup;
+  threads.parentPort!.on("message", (ms: number) => (delayMs = ms));
 
   function forward(source: Net.Socket, target: Net.Socket): void {
     const queue: { readonly dueMs: number; readonly bytes: Buffer | null }[] = [];
@@ -72,11 +82,11 @@ function serve(net: typeof Net, threads: typeof Threads): void {
   let listening = 0;
   for (const { from, to } of routes) {
     const server = net.createServer({ allowHalfOpen: true }, (client) => {
-      const broker = net.connect({ host: "127.0.0.1", port: to, allowHalfOpen: true });
+      const broker = net.connect({ host: "127.0.0.1", port: to, localAddress: host, allowHalfOpen: true });
       forward(client, broker);
       forward(broker, client);
     });
-    server.listen(from, "127.0.0.1", () => {
+    server.listen(from, host, () => {
       if (++listening === routes.length) threads.parentPort!.postMessage("ready");
     });
   }
