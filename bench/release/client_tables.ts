@@ -18,11 +18,10 @@ export function clientRatio(row: ClientRow, figure: keyof Sample): Interval {
 
 export function clientsSummary(rows: readonly ClientRow[]): string {
   const cells = rows.map((row) => [
-    `${row.title}, ${row.unit}`,
+    `${row.title}${row.nodes === 1 ? "" : ", three nodes"}, ${row.unit}`,
     ...Object.values(SIDE_NAMES).map((name) => shortNumber(medianOf(sideOf(row, name), "value"))),
     intervalText(clientRatio(row, "value")),
     clientRatio(row, "cpuSecondsPerGib").median.toFixed(2),
   ]);
-  const nodes = rows[0]!.nodes === 1 ? "One node" : "Three nodes";
-  return markdownTable([nodes, "Millrace", "`flush.mode=os`", "Apache Kafka", "Ratio (95%)", "CPU ratio"], cells);
+  return markdownTable(["", "Millrace", "`flush.mode=os`", "Apache Kafka", "Ratio (95%)", "CPU ratio"], cells);
 }

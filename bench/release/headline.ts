@@ -35,10 +35,8 @@ export function comparisons(zones: Zones, clients: readonly ClientRow[]): Compar
   });
   const ofClients = clients.map((row) => {
     const { median } = clientRatio(row, "value");
-    const [load, factor] = [CLIENT_LOADS[row.title]!, row.unit === "ms" ? 1 / median : median];
-    return row.nodes === 1
-      ? { place: "one node", load, factor }
-      : { place: "three nodes", load: `short runs of ${load}`, factor };
+    const place = row.nodes === 1 ? "one node" : "three nodes without a delay";
+    return { place, load: CLIENT_LOADS[row.title]!, factor: row.unit === "ms" ? 1 / median : median };
   });
   return [...ofZones, ...ofClients];
 }

@@ -63,15 +63,8 @@ export const SINGLE_NODE: PlannedMeasurement = {
 };
 
 export const PLAN: readonly PlannedMeasurement[] = [
-  plan("zones", 30, ZONES, KAFKA, zonesTable),
-  plan("clients", 10, "clients --nodes 1 --records 500000 --rounds 6", KAFKA, clientsText),
-  plan(
-    "clients-cluster",
-    3,
-    "clients rdkafka-producer --nodes 3 --records 120000 --rounds 6 --warm-rounds 10",
-    KAFKA,
-    clientsText,
-  ),
+  plan("zones", 26, ZONES, KAFKA, zonesTable),
+  plan("clients", 12, "clients --nodes 1 --records 500000 --rounds 6", KAFKA, clientsText),
   SINGLE_NODE,
   plan("failures", 30, "sick --vs kafka", "docs/performance/failures.md", failuresTable),
   plan("brokers", 25, LIMITED, DETAILS, zonesTable),

@@ -29,9 +29,7 @@ export function renderedFiles(folder: string): Map<string, string> {
   }
   const zones = readResult<Zones>("zones", folder);
   if (zones !== null) {
-    const clients = ["clients-cluster", "clients"].flatMap(
-      (name) => readResult<{ rows: ClientRow[] }>(name, folder)?.data.rows ?? [],
-    );
+    const clients = readResult<{ rows: ClientRow[] }>("clients", folder)?.data.rows ?? [];
     const all = comparisons(zones.data, clients);
     files.set(join(folder, HEADLINE_CHART), headlineChart(all, zones.kafkaVersion));
     const text = (results: string): string => headlineText(all, zones.kafkaVersion, results);

@@ -1,8 +1,9 @@
 /** The raw data in bench/results: one file for each measurement. All tables and charts are made from these. */
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
-import { homedir } from "node:os";
+import { homedir, tmpdir } from "node:os";
 import { join } from "node:path";
 import type { MachineFacts } from "../load/machine.ts";
+import { cacheDir } from "../load/native_build.ts";
 
 export interface Result<Data = unknown> {
   readonly version: string;
@@ -35,7 +36,11 @@ export function currentData<Data>(name: string, folder: string): Data | null {
 
 /** Paths lose the names of this machine's folders. */
 export function writeResult(name: string, result: Result, folder: string): void {
-  const text = jsonText(result, "").replaceAll(`${ROOT}/`, "").replaceAll(`${homedir()}/`, "~/");
+  const text = jsonText(result, "")
+    .replaceAll(`${ROOT}/`, "")
+    .replaceAll(cacheDir(), "~/.cache/millrace-bench")
+    .replaceAll(`${homedir()}/`, "~/")
+    .replaceAll(`${tmpdir()}/`, () => "$TMPDIR/");
   writeFileSync(join(folder, `${name}.json`), `${text}\n`);
 }
 

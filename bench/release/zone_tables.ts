@@ -10,12 +10,12 @@ export interface Zones {
 /** The published rows, with their loads in words. */
 export const ZONE_ROWS: Readonly<Record<string, string>> = {
   "defaults@2": "a default Java producer",
-  "defaults@20": "the same at 20 ms",
+  "defaults@20": "a default Java producer at 20 ms",
   "keyed@2": "keyed records over 100 partitions",
   "bulk@2": "1 MB batches",
   "bulk@2:tls": "1 MB batches over TLS",
   "one-partition@20": "one partition at 20 ms",
-  "one-partition@20:packets": "the same, delayed below TCP",
+  "one-partition@20:packets": "one partition, 20 ms below TCP",
   "steady@20": "200 records/s at 20 ms",
   "transactions@20": "transactions at 20 ms",
   "rdkafka@0": "librdkafka on loopback",

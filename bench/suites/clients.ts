@@ -73,12 +73,11 @@ keepRawData({ rows });
 if (flags.publish === true || flags.to !== undefined) {
   const folder = flags.to === undefined ? RESULTS : resolve(flags.to);
   const about = { command: ["clients", ...process.argv.slice(2)], tookSeconds: Math.round(performance.now() / 1_000) };
-  for (const [nodes, own] of Map.groupBy(rows, (row) => row.nodes)) {
-    const name = nodes === 1 ? "clients" : "clients-cluster";
-    const candidates = [...own, ...(currentData<{ rows: ClientRow[] }>(name, folder)?.rows ?? [])];
-    const merged = allTools.flatMap(({ title }) => candidates.find((row) => row.title === title) ?? []);
-    store(name, { ...about, machine, data: { rows: merged } }, folder);
-  }
+  const candidates = [...rows, ...(currentData<{ rows: ClientRow[] }>("clients", folder)?.rows ?? [])];
+  const merged = [1, 3].flatMap((nodes) =>
+    allTools.flatMap(({ title }) => candidates.find((row) => row.nodes === nodes && row.title === title) ?? []),
+  );
+  store("clients", { ...about, machine, data: { rows: merged } }, folder);
   // The tables need Kafka's side.
   if (flags.vs === undefined) render(folder);
 }
