@@ -9,8 +9,8 @@ const COLUMNS: readonly (readonly [title: string, client: ClientName, figure: ke
   ["Longest ack, healthy leaders", "java", "othersLongestMs"],
   ["Longest ack, its own partitions", "java", "ownLongestMs"],
   ["p99 after 10 s", "java", "settledP99Ms"],
-  ["The same, 2 s timeout", "java-2s", "settledP99Ms"],
-  ["The same, librdkafka", "librdkafka", "settledP99Ms"],
+  ["p99, 2 s timeout", "java-2s", "settledP99Ms"],
+  ["p99, librdkafka", "librdkafka", "settledP99Ms"],
 ];
 
 export function failuresTable({ rows }: { readonly rows: readonly SickRow[] }): string {

@@ -54,7 +54,7 @@ const LIMITED =
 
 export const SINGLE_NODE: PlannedMeasurement = {
   name: "single-node",
-  minutes: 35,
+  minutes: 28,
   command: ["single-node", "--minutes", "29"],
   sections: [
     { name: "single-node", page: DETAILS, text: singleNodeText },
@@ -66,7 +66,7 @@ export const PLAN: readonly PlannedMeasurement[] = [
   plan("zones", 26, ZONES, KAFKA, zonesTable),
   plan("clients", 12, "clients --nodes 1 --records 500000 --rounds 6", KAFKA, clientsText),
   SINGLE_NODE,
-  plan("failures", 30, "sick --vs kafka", "docs/performance/failures.md", failuresTable),
+  plan("failures", 22, "sick --vs kafka", "docs/performance/failures.md", failuresTable),
   plan("brokers", 25, LIMITED, DETAILS, zonesTable),
   plan("threads", 4, "threads", DETAILS),
   plan("nodes", 4, "nodes restart catch-up partitions --vs kafka", DETAILS),

@@ -16,7 +16,7 @@ export const ZONE_ROWS: Readonly<Record<string, string>> = {
   "bulk@2:tls": "1 MB batches over TLS",
   "one-partition@20": "one partition at 20 ms",
   "one-partition@20:packets": "one partition, 20 ms below TCP",
-  "steady@20": "200 records/s at 20 ms",
+  "steady@20": "p99 of 200 records/s at 20 ms",
   "transactions@20": "transactions at 20 ms",
   "rdkafka@0": "librdkafka on loopback",
 };
