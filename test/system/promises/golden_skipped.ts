@@ -10,7 +10,7 @@ import { until } from "../../support/programs/until.ts";
 import { pack } from "./golden.ts";
 
 type Library = typeof import("../../../engine/embed/index.ts");
-type Transactions = typeof import("../../integration/embed/database/kafka_transactions.ts");
+type Transactions = typeof import("../../support/kafka_transactions.ts");
 
 async function write(release: string, dir: string, backups: string): Promise<void> {
   const { openDatabase } = (await import(join(release, "engine/embed/index.ts"))) as Library;

@@ -9,7 +9,7 @@ import { systemDisk } from "../../../../engine/io/system/disk_system.ts";
 import { ManualClock } from "../../../support/manual_clock.ts";
 import { until } from "../../../support/programs/until.ts";
 import { COMPACTED, codeOf, copyOf, newFolder, open, range, removeFolders, valuesOf } from "./helpers.ts";
-import { transactionsIn } from "./kafka_transactions.ts";
+import { transactionsIn } from "../../../support/kafka_transactions.ts";
 
 afterAll(removeFolders);
 

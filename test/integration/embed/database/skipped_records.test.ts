@@ -6,7 +6,7 @@ import { checkDatabase, restoreDatabase } from "../../../../engine/embed/index.t
 import type { Database } from "../../../../engine/embed/index.ts";
 import { until } from "../../../support/programs/until.ts";
 import { codeOf, newFolder, open, removeFolders, valuesOf } from "./helpers.ts";
-import { transactionsIn } from "./kafka_transactions.ts";
+import { transactionsIn } from "../../../support/kafka_transactions.ts";
 
 afterAll(removeFolders);
 

@@ -1,5 +1,5 @@
-import { startBroker } from "../../../../engine/embed/index.ts";
-import { producerAt } from "../../../support/testing/clients.ts";
+import { startBroker } from "../../engine/embed/index.ts";
+import { producerAt } from "./testing/clients.ts";
 
 /** A Kafka client's transactions in the database that is open at `dir`. */
 export async function transactionsIn(dir: string) {
