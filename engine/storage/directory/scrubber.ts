@@ -82,6 +82,7 @@ export class Scrubber {
   #notedAtMs = 0;
   #totalBytes = 0;
   #readBytes = 0;
+  #unsleptMs = 0;
 
   constructor(options: ScrubberOptions, settings: ScrubSettings) {
     const {
@@ -314,8 +315,7 @@ export class Scrubber {
     let owedBytes = SEGMENT_COST_BYTES;
     let paidAtMs = clock.monotonicMs();
     const pay = async (): Promise<void> => {
-      const passedMs = clock.monotonicMs() - paidAtMs;
-      if (rate() > 0) await this.#lifetime.sleep(Math.max(0, (owedBytes * 1000) / rate() - passedMs));
+      if (rate() > 0) await this.#sleepUntil(paidAtMs + (owedBytes * 1000) / rate());
       paidAtMs = clock.monotonicMs();
       owedBytes = 0;
       if (this.#lifetime.isStopped || rate() === 0 || !this.#isCurrent(target)) throw new ScanEnded();
@@ -338,6 +338,14 @@ export class Scrubber {
     } finally {
       reader.close();
     }
+  }
+
+  /** A timer drops the fraction of a millisecond, so the next sleep makes up for it. A wake-up forgives the rest. */
+  async #sleepUntil(atMs: number): Promise<void> {
+    const { clock } = this.#options.environment;
+    const dueMs = atMs + this.#unsleptMs;
+    await this.#lifetime.sleep(Math.max(0, dueMs - clock.monotonicMs()));
+    this.#unsleptMs = Math.min(1, Math.max(0, dueMs - clock.monotonicMs()));
   }
 
   #saveNote(): void {

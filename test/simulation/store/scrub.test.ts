@@ -138,6 +138,22 @@ test("a pass keeps to the rate, goes on after a restart, and comes once per inte
   scrubbed.until(() => scrubbed.figures.completedMs > completedMs, MINUTE_MS);
 });
 
+test("a pass keeps to the rate when timers drop the fraction of a millisecond", () => {
+  const rate = 64 << 20;
+  const scrubbed = new Scrubbed({ "log.scrub.max.bytes.per.second": String(rate), "log.scrub.interval.ms": "1" });
+  const { time } = scrubbed.world;
+  const after = time.after.bind(time);
+  time.after = (delayMs, action) => after(Math.trunc(delayMs), action);
+  scrubbed.until(() => scrubbed.figures.completedMs > 0, MINUTE_MS);
+  const { completedMs, readBytes } = scrubbed.figures;
+  scrubbed.until(() => scrubbed.figures.readBytes > readBytes, MINUTE_MS);
+  const [fromMs, fromBytes] = [time.nowMs, scrubbed.figures.readBytes];
+  scrubbed.until(() => scrubbed.figures.completedMs > completedMs, MINUTE_MS);
+  const bytes = scrubbed.figures.readBytes - fromBytes;
+  expect(bytes).toBeGreaterThan(15 * BATCH_BYTES);
+  expect(time.nowMs - fromMs).toBeGreaterThanOrEqual((bytes * 1000) / rate);
+});
+
 test("the scrub can be off, be started while running, and says when its rate is too low for its interval", () => {
   const scrubbed = new Scrubbed({ "log.scrub.interval.ms": "-1", "log.scrub.max.bytes.per.second": "100000" });
   const {
