@@ -5,6 +5,7 @@ import type { Table } from "../table.ts";
 import { clientsSummary } from "./client_tables.ts";
 import { failuresTable } from "./failure_table.ts";
 import type { SingleNode } from "./rows.ts";
+import { largeClusterTable, operationsTable } from "./scale_tables.ts";
 import { embeddedTable, singleNodeText } from "./single_node_tables.ts";
 import { ZONE_ROWS, zonesTable } from "./zone_tables.ts";
 
@@ -72,8 +73,15 @@ export const PLAN: readonly PlannedMeasurement[] = [
   plan("nodes", 4, "nodes restart catch-up partitions --vs kafka", DETAILS),
   plan("overload", 4, "overload --vs kafka --steady 4,40 --seconds 10", DETAILS),
   plan("generator", 1, "generator", DETAILS),
-  plan("scaling", 5, "scaling", COSTS),
-  plan("large-cluster", 12, "scaling lost-brokers lost-brokers-of-quorum rolling-restart idle", COSTS),
+  plan("scaling", 5, "scaling", COSTS, operationsTable),
+  plan(
+    "large-cluster",
+    12,
+    "scaling lost-brokers lost-brokers-of-quorum rolling-restart idle",
+    COSTS,
+    largeClusterTable,
+  ),
+  plan("start", 4, "scaling start --sides millrace,kafka", COSTS, largeClusterTable),
   plan("database", 12, "database --rounds 3", EMBEDDED),
   plan("runtimes", 5, "runtimes", EMBEDDED),
   plan("registry", 3, "registry", "docs/performance/schema-registry.md"),
