@@ -15,9 +15,10 @@ import { Program, freePort, mustRun } from "../../test/support/programs/process.
 import { until } from "../../test/support/programs/until.ts";
 import { startKarapace } from "../../test/support/registry/karapace.ts";
 import { Rest, avroRecord } from "../../test/support/registry/rest.ts";
-import { NODE_22 } from "../../test/support/runtimes/runtimes.ts";
+import { NODE_22, installRuntimes } from "../../test/support/runtimes/runtimes.ts";
 import { bundledEntry } from "../load/targets.ts";
 import { inRounds } from "../pairs.ts";
+import { ROOT } from "../release/results.ts";
 import { markdownTable } from "../table.ts";
 import { keepRawData } from "../raw_data.ts";
 
@@ -112,9 +113,7 @@ async function testKit(runtime: string, registry: boolean): Promise<Figures> {
     console.log(JSON.stringify({ ms: performance.now() - begun, mib: process.memoryUsage.rss() / 2 ** 20 }));
     await broker.close();`;
   const flags = runtime === process.execPath ? [] : ["--input-type=module"];
-  return JSON.parse(
-    (await mustRun([runtime, ...flags, "-e", program], { cwd: join(import.meta.dir, "../..") })).stdout,
-  ) as Figures;
+  return JSON.parse((await mustRun([runtime, ...flags, "-e", program], { cwd: ROOT })).stdout) as Figures;
 }
 
 function medians(samples: readonly (readonly Figures[])[]): [title: string, ...figures: number[]][] {
@@ -125,6 +124,8 @@ function medians(samples: readonly (readonly Figures[])[]): [title: string, ...f
 }
 
 try {
+  await installRuntimes();
+  await mustRun(["npm", "run", "build"], { cwd: ROOT });
   console.error("throughput");
   const running: Running[] = [];
   for (const side of SIDES) running.push(await start(side, await seededDirectory(FEW), FEW));
