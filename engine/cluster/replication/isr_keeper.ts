@@ -157,11 +157,10 @@ export class IsrKeeper {
 
   #take(pending: PendingProposal, { errorCode, partition: state }: IsrResponse): void {
     const { partition, proposal } = pending;
-    const { leadership } = partition;
-    if (leadership === null || !isWanted(pending)) return;
+    if (!isWanted(pending)) return;
     if (state !== null) {
       // A new ISR takes effect with the metadata, which brings a raised min.insync.replicas before it.
-      if (state.partitionEpoch === proposal.partitionEpoch) leadership.refused();
+      if (state.partitionEpoch === proposal.partitionEpoch) withdraw(partition);
       return;
     }
     const { index, topic } = partition;
@@ -169,7 +168,7 @@ export class IsrKeeper {
     this.#options.logger.debug("an ISR change was refused", fields);
     // Keep the proposal until the metadata arrives: this may be the response to a retry of an accepted request.
     if (OVERTAKEN.has(errorCode)) return;
-    leadership.refused();
+    withdraw(partition);
     // An idle follower does not fetch this partition again, so nothing else would repeat the proposal soon.
     this.#lifetime.after(RETRY_MS, () => this.#led.has(partition) && this.look(partition));
   }
@@ -184,6 +183,12 @@ interface PendingProposal {
 /** The partition is still led, and in the same epoch. */
 function isWanted({ partition, proposal }: PendingProposal): boolean {
   return partition.leadership !== null && partition.leaderEpoch === proposal.leaderEpoch;
+}
+
+/** The high watermark may be waiting for a member that only the proposal had. */
+function withdraw(partition: Partition): void {
+  partition.leadership!.refused();
+  partition.isrMoved();
 }
 
 function proposalOf(partition: Partition): PendingProposal | null {
