@@ -42,7 +42,7 @@ test.each([
     highWatermark: 0,
     nowMs: 0,
     lagMsMax: 30_000,
-    isEligible: (id) => id !== 3 || !isFenced,
+    isEligible: (id: number) => id !== 3 || !isFenced,
   } as never);
   const logEnds = { nowMs: 0, durable: 0, written: 0 };
   const fetch = (brokerId: number, offset: number) =>
@@ -57,9 +57,9 @@ test.each([
   fetch(2, 1);
   isFenced = true;
   isrMoved();
-  expect(leadership.highWatermark).toBe(0);
+  expect<number>(leadership.highWatermark).toBe(0);
   responded.resolve([response]);
   await new Promise(setImmediate);
   keeper.stop();
-  expect(leadership.highWatermark).toBe(1);
+  expect<number>(leadership.highWatermark).toBe(1);
 });
