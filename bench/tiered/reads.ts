@@ -150,7 +150,7 @@ export async function* latency(s3: Seaweed, count: number): Figures {
       medianOf(rounds, (round) => round.beside / round.alone),
     ];
     yield [
-      "  beside another process that does the PUTs and GETs, through that",
+      "  beside another process that does the PUTs and GETs, relative to the p99 alone",
       medianOf(rounds, (round) => round.plain / round.alone),
     ];
   }

@@ -18,9 +18,9 @@ test("the pages and charts are what the raw data gives", () => {
   for (const [path, text] of files) expect(readFileSync(path, "utf8"), path).toBe(text);
 });
 
-test("each stored result is planned, and each planned one has its place in the manual", () => {
+test("the stored results are the planned ones, and each has its place in the manual", () => {
   const stored = readdirSync(RESULTS).filter((name) => name.endsWith(".json"));
-  expect(PLAN.map(({ name }) => `${name}.json`)).toEqual(expect.arrayContaining(stored));
+  expect(stored.toSorted()).toEqual(PLAN.map(({ name }) => `${name}.json`).toSorted());
   for (const { name, page } of PLAN.flatMap(({ sections }) => sections)) {
     for (const mark of marksOf(name)) expect(readFileSync(join(ROOT, page), "utf8"), page).toContain(mark);
   }
