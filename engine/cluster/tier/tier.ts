@@ -1,3 +1,4 @@
+import type { Stepwise } from "../../core/base/steps.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { TAKE_OVER } from "../../core/config/remote_settings.ts";
@@ -41,8 +42,6 @@ export interface TopicFigures {
 
 export interface TierFigures extends TierCounts {
   readonly cacheBytes: number;
-  /** Covers only the partitions that this node leads. */
-  readonly topics: ReadonlyMap<string, TopicFigures>;
 }
 
 export interface TierParts extends Pick<EmptyLeaderParts, "directory" | "released"> {
@@ -181,8 +180,14 @@ export class Tier {
   }
 
   figures(): TierFigures {
+    return { ...this.#context.counts, cacheBytes: this.#downloads.cache.usedBytes };
+  }
+
+  /** Covers only the partitions that this node leads, one in each step. */
+  *topicFigures(): Stepwise<ReadonlyMap<string, TopicFigures>> {
     const topics = new Map<string, TopicFigures>();
     for (const { replica } of this.#replicas()) {
+      yield;
       if (!replica.partition.isLed) continue;
       const { delayedBytes = 0, lagBytes = 0, remoteBytes = 0 } = topics.get(replica.id.topic) ?? {};
       topics.set(replica.id.topic, {
@@ -191,7 +196,7 @@ export class Tier {
         remoteBytes: remoteBytes + replica.remoteBytes,
       });
     }
-    return { ...this.#context.counts, cacheBytes: this.#downloads.cache.usedBytes, topics };
+    return topics;
   }
 
   *problems(): Generator<Problem, void, undefined> {

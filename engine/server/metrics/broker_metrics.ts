@@ -47,7 +47,7 @@ export class BrokerMetrics {
     const one = () => new Allowance(this.#ofAKindMax);
     const allowed = { topics: one(), partitions: one(), groups: one(), subscriptions: one(), offsets: one() };
     const tiered = one();
-    if (store.tier !== null) await addTier(page, store.tier.figures(), tiered, turn);
+    if (store.tier !== null) await addTier(page, store.tier, tiered, turn);
     const ends = new PartitionEnds(store);
     await new TopicMetrics(page, store, allowed, ends).addAll(turn);
     // The coordinator takes memory, so a scrape must not create it before groups are in use.

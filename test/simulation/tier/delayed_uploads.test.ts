@@ -1,5 +1,6 @@
 /** remote.copy.lag.ms and remote.copy.lag.bytes (KIP-1241). */
 import { expect, test } from "bun:test";
+import { finishNow } from "../../../engine/core/base/steps.ts";
 import { ConfigResourceType } from "../../../engine/cluster/metadata/image.ts";
 import { planIncrementalAlterConfigs } from "../../../engine/cluster/metadata/plans/plan_configs.ts";
 import { alterations } from "./settings.ts";
@@ -14,7 +15,7 @@ const STAMPED = { "message.timestamp.type": "LogAppendTime" };
 const SLOW_TASKS = { "remote.log.manager.task.interval.ms": "5000" };
 
 function figures(harness: TierHarness) {
-  return harness.node(harness.leader).store!.tier!.figures().topics.get("t")!;
+  return finishNow(harness.node(harness.leader).store!.tier!.topicFigures()).get("t")!;
 }
 
 /** Returns the error message, or null on success. */

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { finishNow } from "../../../engine/core/base/steps.ts";
 import { ErrorCode } from "../../../engine/core/model/error_code.ts";
 import { REMOTE_INDEX_DIRECTORY } from "../../../engine/storage/log/directory_names.ts";
 import { NOW } from "../../support/log_harness.ts";
@@ -106,7 +107,7 @@ test("while the store is away producers go on, nothing local is deleted, and con
   expect(harness.offsetAt(0).errorCode).toBe(ErrorCode.KAFKA_STORAGE_ERROR);
   expect(harness.log.localStartOffset).toBeLessThanOrEqual(harness.log.tiering.copiedUpTo);
   expect(harness.log.tiering.copiedUpTo).toBeLessThan(localStartOffset + 20);
-  const { lagBytes } = harness.node(1).store!.tier!.figures().topics.get("t")!;
+  const { lagBytes } = finishNow(harness.node(1).store!.tier!.topicFigures()).get("t")!;
   expect(lagBytes).toBeGreaterThan(3_000);
   expect(harness.problemsAt()).toMatchObject([
     { kind: "remote_read_failed", topic: "t" },
