@@ -1,4 +1,5 @@
 import type { Uuid } from "../../core/base/uuid.ts";
+import { Turn } from "../../io/async/turn.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { MetadataImage, TopicImage } from "../metadata/image.ts";
@@ -13,8 +14,17 @@ export interface LazyPartitionsOptions {
   readonly isServed: (topic: TopicImage, index: number) => boolean;
   /** Opens the log. Undefined: it may not be served yet. Throws DiskFault, DataDirectoryError. */
   readonly open: (topic: TopicImage, index: number) => Partition | undefined;
+  /** See DirectoryUpkeep.openIfLong. */
+  readonly openIfLong: (topic: string, index: number) => Promise<void> | null;
   readonly clock: Clock;
   readonly logger: Logger;
+}
+
+/** As a request names it: the topic or the partition may not exist. */
+export type NamedPartition = readonly [topic: TopicImage | undefined, index: number];
+
+export function* partitionsOf(topic: TopicImage | undefined): Generator<NamedPartition> {
+  for (const index of topic?.partitions.keys() ?? []) yield [topic, index];
 }
 
 /** A full disk may have room again; to find out can take the scan of a segment. */
@@ -34,6 +44,8 @@ interface Failure {
  * of the disk also when it is asked for later.
  */
 export class LazyPartitions extends PartitionTable {
+  /** The Store clears it once the start has opened them. Hot paths check it before they call `openLongLogs`. */
+  mayHaveLongLogsToOpen = true;
   readonly #options: LazyPartitionsOptions;
   /** Why, by topic id and partition number. */
   readonly #broken = new Map<Uuid, Map<number, Failure>>();
@@ -60,6 +72,25 @@ export class LazyPartitions extends PartitionTable {
   override *[Symbol.iterator](): IterableIterator<Partition> {
     for (const topic of this.#options.image().topics()) this.#openAll(topic);
     yield* super[Symbol.iterator]();
+  }
+
+  /**
+   * `find` opens a log in one turn, however many segments it has. A request calls this first, so that the long ones
+   * among its logs are read in slices. Returns null if there is nothing to wait for.
+   */
+  openLongLogs(named: Iterable<NamedPartition>): Promise<void> | null {
+    if (!this.mayHaveLongLogsToOpen) return null;
+    return this.#openLongLogs(named[Symbol.iterator](), new Turn(this.#options.clock));
+  }
+
+  #openLongLogs(named: Iterator<NamedPartition>, turn: Turn): Promise<void> | null {
+    for (let next = named.next(); next.done !== true; next = named.next()) {
+      const [topic, index] = next.value;
+      if (topic?.partitions[index] === undefined || this.openedAt(topic.name, index) !== undefined) continue;
+      const wait = this.#options.openIfLong(topic.name, index) ?? (turn.isOver ? turn.next() : null);
+      if (wait !== null) return wait.then(() => this.#openLongLogs(named, turn) ?? undefined);
+    }
+    return null;
   }
 
   /** Those that are open already. */

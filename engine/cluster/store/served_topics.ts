@@ -132,6 +132,7 @@ export class ServedTopics {
       isServed: (topic, index) =>
         !this.#lifetime.isStopped && !this.#isForgetting(topic.name) && this.#isHere(topic.partitions[index]!),
       open: (topic, index) => this.#openPartition(topic, index),
+      openIfLong: (topic, index) => options.directory.openIfLong(topic, index),
       clock: options.clock,
       logger: options.logger,
     });

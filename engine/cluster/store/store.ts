@@ -141,6 +141,7 @@ export class Store implements MetadataAccess {
       copiesOf: (log) => (this.peers === null ? [] : replicaCopies(this.peers, this.image, this.nodeId, log)),
       storedElsewhereFrom: (log) => storedElsewhereFrom(this.peers!, this.image, this.nodeId, log),
     });
+    void directory.longLogsOpened.then(() => (this.partitions.mayHaveLongLogsToOpen = false));
     if (parts.atStart !== undefined) this.#topics.openReplicas(parts.atStart);
     tier?.start();
     this.problems.add(() => tier?.problems() ?? []);

@@ -3,6 +3,7 @@ import { unfencedBrokers } from "../../cluster/metadata/image.ts";
 import type { PartitionImage, TopicImage } from "../../cluster/metadata/image.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
 import type { Traffic } from "../../storage/partition/traffic.ts";
+import { partitionsOf } from "../../cluster/store/lazy_partitions.ts";
 import type { Store } from "../../cluster/store/store.ts";
 import type { Allowance } from "./allowance.ts";
 import { encodeLabels } from "./exposition.ts";
@@ -70,7 +71,9 @@ export class TopicMetrics {
   }
 
   async addAll(turn: Turn): Promise<void> {
-    for (const topic of this.#store.image.topics()) {
+    const { image, partitions } = this.#store;
+    for (const topic of image.topics()) {
+      if (partitions.mayHaveLongLogsToOpen) await partitions.openLongLogs(partitionsOf(topic));
       const labels = encodeLabels({ topic: topic.name });
       this.#addTopic(topic, labels);
       for (let next = 0; next < topic.partitions.length; next = this.#addSome(topic, next, labels)) {

@@ -137,6 +137,7 @@ export class DirectoryUpkeep {
   readonly #failures = new Map<string, Problem[]>();
   #isStopped = false;
   #recovered: Promise<void> = Promise.resolve();
+  #longLogsOpened: Promise<void> = Promise.resolve();
 
   constructor(options: UpkeepOptions) {
     this.#options = options;
@@ -183,8 +184,14 @@ export class DirectoryUpkeep {
         this.#every(settings.retentionCheckIntervalMs, () => this.#enforceRetention());
       }),
     );
-    void this.#once("long logs", () => this.#openLongLogs());
+    const ofCleanStop = this.#once("long logs", () => this.#openLongLogs());
     this.#recovered = this.#once("recovery", () => this.#recoverRest());
+    this.#longLogsOpened = Promise.all([ofCleanStop, this.#recovered]).then(ignore);
+  }
+
+  /** Resolves when the start has tried to open every log with many segments. */
+  get longLogsOpened(): Promise<void> {
+    return this.#longLogsOpened;
   }
 
   /** Resolves when what an unclean stop left behind was opened, as far as that was possible. */

@@ -364,6 +364,11 @@ export class LogDirectories {
     return this.#find(topic, partition)?.directory.findLog(topic, partition) ?? null;
   }
 
+  /** See DirectoryUpkeep.longLogsOpened. */
+  get longLogsOpened(): Promise<unknown> {
+    return Promise.all(this.#directories().map((directory) => directory.longLogsOpened));
+  }
+
   /** See DirectoryUpkeep.openIfLong. */
   openIfLong(topic: string, partition: number): Promise<void> | null {
     return this.#find(topic, partition)?.directory.openIfLong(topic, partition) ?? null;

@@ -386,6 +386,11 @@ export class LogDirectory {
     }
   }
 
+  /** See DirectoryUpkeep.longLogsOpened. */
+  get longLogsOpened(): Promise<void> {
+    return this.#upkeep.longLogsOpened;
+  }
+
   /** See DirectoryUpkeep.openIfLong. */
   openIfLong(topic: string, partition: number): Promise<void> | null {
     const entry = this.#entries.find(topic, partition);

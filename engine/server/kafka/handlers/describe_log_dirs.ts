@@ -5,6 +5,8 @@
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import type { Partition } from "../../../storage/partition/partition.ts";
 import { hasCordonConfig } from "../../../cluster/metadata/plans/placement.ts";
+import { partitionsOf } from "../../../cluster/store/lazy_partitions.ts";
+import type { NamedPartition } from "../../../cluster/store/lazy_partitions.ts";
 import { directoryOf } from "../../../cluster/store/replica_moves.ts";
 import type { DirectoryPlace } from "../../../cluster/store/several_directories.ts";
 import {
@@ -36,7 +38,9 @@ async function handle(
   const topicsOf = new Map(working.map(({ dir }): [string, Described] => [dir, new Map()]));
   const asked = new Set<Partition>();
   if (working.length > 0) {
-    await mapInTurns(clock, wanted(request, call), (partition) => {
+    await store.partitions.openLongLogs(wanted(request, call));
+    await mapInTurns(clock, wanted(request, call), ([topic, index]) => {
+      const partition = topic && store.partitions.find(topic.name, index);
       if (partition === undefined) return;
       asked.add(partition);
       const topics = topicsOf.get(directoryOf(partition));
@@ -77,16 +81,12 @@ function resultOf({ dir, disk }: DirectoryPlace, topics: Described | undefined) 
   };
 }
 
-/** Opens each partition when its turn comes. Those of other brokers are undefined, so that they count as a step. */
-function* wanted(request: Request, call: Call): Generator<Partition | undefined> {
-  const { image, partitions } = call.services.store;
-  if (request.topics === null) {
-    for (const { name, partitions: all } of image.topics()) {
-      for (const index of all.keys()) yield partitions.find(name, index);
-    }
-  }
-  for (const { topic, partitions: indexes } of request.topics ?? []) {
-    for (const index of new Set(indexes)) yield partitions.find(topic, index);
+function* wanted(request: Request, call: Call): Generator<NamedPartition> {
+  const { image } = call.services.store;
+  if (request.topics === null) for (const topic of image.topics()) yield* partitionsOf(topic);
+  for (const { partitions, topic: name } of request.topics ?? []) {
+    const topic = image.topic(name);
+    for (const index of new Set(partitions)) yield [topic, index];
   }
 }
 

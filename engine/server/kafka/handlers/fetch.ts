@@ -28,6 +28,7 @@
  *   Its next fetch on the same connection ends the wait of the one before: it has more partitions to name.
  */
 import { ZERO_UUID } from "../../../core/base/uuid.ts";
+import type { NamedPartition } from "../../../cluster/store/lazy_partitions.ts";
 import type { Cancel } from "../../../io/clock.ts";
 import { COLD_LOOKS_MAX, type PendingRead } from "../../../storage/segment/pending_read.ts";
 import type { EpochEnd } from "../../../storage/log/epoch_history.ts";
@@ -233,10 +234,25 @@ class FetchCall implements Reply {
     this.#named = namedCount > OPENED_AT_ONCE ? this.#context.partitions[Symbol.iterator]() : null;
   }
 
-  /** A partition is opened when it is first looked up: thousands of them, after a start, in slices. */
   begin(): void {
+    const { partitions } = this.#call.services.store;
+    const opening = partitions.mayHaveLongLogsToOpen ? partitions.openLongLogs(this.#namedPartitions()) : null;
+    if (opening === null) return this.#openAndStart();
+    const goOn = this.#unlessAbandoned(() => this.#openAndStart());
+    opening.then(goOn).catch((error: unknown) => failCall(this.#call, error));
+  }
+
+  *#namedPartitions(): Generator<NamedPartition> {
+    const { store } = this.#call.services;
+    for (const { index, topic, topicId } of this.#context.partitions) {
+      yield [this.#byId ? store.image.topicById(topicId) : store.image.topic(topic), index];
+    }
+  }
+
+  /** A partition is opened when it is first looked up: thousands of them, after a start, in slices. */
+  #openAndStart(): void {
     if (this.#named === null || this.#isOpened(this.#named)) return this.#start();
-    this.#call.services.clock.atEndOfTick(this.#unlessAbandoned(() => this.begin()));
+    this.#call.services.clock.atEndOfTick(this.#unlessAbandoned(() => this.#openAndStart()));
   }
 
   /** For what goes on later, before anything is parked. */

@@ -61,6 +61,8 @@ async function handle(request: Request, call: Call): Promise<Response> {
   const { clock, store } = call.services;
   const remote: (() => Promise<void>)[] = [];
   const topics = await mapInTurns(clock, request.topics, async ({ name, partitions }) => {
+    const topic = store.image.topic(name);
+    await store.partitions.openLongLogs(partitions.values().map(({ partitionIndex }) => [topic, partitionIndex]));
     const repeated = repeatedIndexes(partitions);
     const answers: Answer[] = await mapInTurns(clock, partitions.entries(), ([at, asked]) => {
       if (repeated.has(asked.partitionIndex)) return failed(asked, ErrorCode.INVALID_REQUEST);

@@ -42,6 +42,7 @@ import {
   attributesOf,
 } from "../../../core/model/record_batch.ts";
 import { isInternalTopic } from "../../../core/model/topic_name.ts";
+import type { NamedPartition } from "../../../cluster/store/lazy_partitions.ts";
 import type { Partition } from "../../../storage/partition/partition.ts";
 import type { AppendResult } from "../../../storage/log/append_result.ts";
 import type { AckWaiter } from "../../../storage/log/write/offset_waiters.ts";
@@ -161,15 +162,11 @@ class ProduceCall implements Reply, Expiry {
   }
 
   start(asked: PiecedProduceRequest): void {
-    const { caller, services: { access } } = this.#call;
+    const { caller, services: { access, store: { partitions } } } = this.#call;
     const request = access === null ? asked : this.#allowedOf(asked, access.rightsOf(this.#call));
     this.#call.write = "queued";
-    // Only the appends need the connection's order, so the round trips to the coordinator overlap.
-    if (caller.produceHold !== null && request.transactionalId !== null) {
-      const verdicts = verifyTransaction(this.#call, request, this.#deadline);
-      if (verdicts instanceof Promise) (this.#earlyVerdicts = verdicts).catch(ignore);
-    }
-    const ready = this.#scan(request, caller.produceHold) ?? caller.produceHold;
+    const opening = partitions.mayHaveLongLogsToOpen ? partitions.openLongLogs(this.#named(request)) : null;
+    const ready = opening === null ? this.#prepare(request) : Promise.all([opening, caller.produceHold]);
     const appended = ready === null
       ? this.#queueAndAppend(request, NO_QUEUES)
       : ready.then(() => this.#queueAndAppend(request, NO_QUEUES));
@@ -178,6 +175,25 @@ class ProduceCall implements Reply, Expiry {
       if (caller.produceHold === hold) caller.produceHold = null;
     });
     caller.produceHold = hold;
+  }
+
+  *#named({ topicData }: PiecedProduceRequest): Generator<NamedPartition> {
+    const { services: { store }, version } = this.#call;
+    for (const { name, partitionData, topicId } of topicData) {
+      const topic = version >= TOPIC_IDS_SINCE ? store.image.topicById(topicId) : store.image.topic(name);
+      for (const { index } of partitionData) yield [topic, index];
+    }
+  }
+
+  /** Starts what need not wait for the connection's earlier requests. Resolves when the appends may begin. */
+  #prepare(request: PiecedProduceRequest): Promise<void> | null {
+    const { produceHold } = this.#call.caller;
+    // Only the appends need the connection's order, so the round trips to the coordinator overlap.
+    if (produceHold !== null && request.transactionalId !== null) {
+      const verdicts = verifyTransaction(this.#call, request, this.#deadline);
+      if (verdicts instanceof Promise) (this.#earlyVerdicts = verdicts).catch(ignore);
+    }
+    return this.#scan(request, produceHold) ?? produceHold;
   }
 
   /** Resolves after the scan and after `earlier`. Null: the appends scan. */

@@ -176,7 +176,10 @@ class ShareFetchCall implements Reply {
   async #fetch(session: ShareSession): Promise<void> {
     const { maxBytes, maxRecords, shareSessionEpoch } = this.#request;
     const partitions = rotated([...session.partitions], shareSessionEpoch);
-    const { clock } = this.#call.services;
+    const { clock, store } = this.#call.services;
+    await store.partitions.openLongLogs(
+      partitions.values().map(({ partition, topicId }) => [store.image.topicById(topicId), partition]),
+    );
     // What is opened after the connection has ended would stay until the group's next session ends.
     const wanted = partitions.values().filter(() => !this.#isAbandoned);
     this.#fetched = await mapInTurns(clock, wanted, (asked) => this.#open(asked));
