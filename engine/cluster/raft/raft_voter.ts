@@ -153,6 +153,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
   #logWork: Promise<void> = Promise.resolve();
   /** Timeouts are shortened for one election only, so that a slow network or disk then gets the full time. */
   #hastyUntilMs = -Infinity;
+  #loggedEpoch: number | null = null;
   #predecessor: Predecessor | undefined;
   #hasCaughtUp = false;
   /** The directory is new or restored, or a rescue has taken its vote, and it has not been seen with one since. */
@@ -540,7 +541,11 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
   }
 
   #notifyLeaderChange({ epoch, leaderId }: Election): void {
-    if (leaderId !== NOBODY) this.#options.logger.info("the quorum has a leader", { leaderId, epoch });
+    // Peers keep naming a dead leader until the next election, so a node may learn of the same one many times.
+    if (leaderId !== NOBODY && epoch !== this.#loggedEpoch) {
+      this.#loggedEpoch = epoch;
+      this.#options.logger.info("the quorum has a leader", { leaderId, epoch });
+    }
     for (const listener of this.#leaderListeners) listener(leaderId, epoch);
   }
 

@@ -75,6 +75,21 @@ describe.each([...KINDS])("%s", (kind) => {
     site.serve(2, 3);
   });
 
+  test("voters that cannot elect do not keep announcing their dead leader", () => {
+    const site = new Site(new World(1), kind, "ours", [1, 2, 3]);
+    site.serve(1, 2, 3);
+    const announcements = () => site.lines.filter((line) => line.includes("the quorum has a leader"));
+    const leaderId = Number(/"leaderId":(\d+)/.exec(announcements().at(-1)!)![1]);
+    const emptyId = (leaderId % 3) + 1;
+    site.at(emptyId).kill();
+    site.at(emptyId).wipe();
+    site.at(leaderId).kill();
+    const before = announcements().length;
+    expectNoService(site, emptyId);
+    // The empty voter may hear of that leader once, from its peer.
+    expect(announcements().length - before).toBeLessThanOrEqual(1);
+  });
+
   test("an empty voter elects no lagging node when the list is shortened to them", () => {
     const site = stopped(1, 2, 3);
     site.at(2).wipe();
