@@ -58,7 +58,10 @@ test("elect a leader, and another one when that is killed", async () => {
       if (told === undefined) throw new Error("nobody leads");
       return told;
     });
-  const first = await leader();
+  // A new controller has no vote until it has copied the log.
+  const first = await eventually(leader, ({ currentVoters, highWatermark }) =>
+    currentVoters.every(({ logEndOffset }) => logEndOffset >= Math.max(1, highWatermark)),
+  );
   expect(first.currentVoters.map(({ replicaId }) => replicaId).toSorted()).toEqual([1, 2, 3]);
   await programs[first.leaderId - 1]!.kill();
   expect((await leader()).leaderId).not.toBe(first.leaderId);
