@@ -15,7 +15,7 @@ type Transactions = typeof import("../../support/kafka_transactions.ts");
 async function write(release: string, dir: string, backups: string): Promise<void> {
   const { openDatabase } = (await import(join(release, "engine/embed/index.ts"))) as Library;
   // Only a broker from the same copy of the engine can share the open database.
-  const transactions = join(release, "test/integration/embed/database/kafka_transactions.ts");
+  const transactions = join(release, "test/support/kafka_transactions.ts");
   const { transactionsIn } = (await import(transactions)) as Transactions;
   await using database = await openDatabase(dir);
   const topic = await database.topic("t");
