@@ -131,7 +131,7 @@ export function checkFencing(index: number, log: Uint8Array): void {
 }
 
 /** A broker may apply a commit before any controller does, because the quorum leader waits for its own fsync. */
-function newestImage({ image, nodes }: WholeCluster): MetadataImage {
+export function newestImage({ image, nodes }: WholeCluster): MetadataImage {
   let newest = image;
   for (const { store } of nodes) {
     if (store !== null && store.image.position.offset > newest.position.offset) newest = store.image;

@@ -58,6 +58,8 @@ export abstract class Machine {
   member: ClusterMember | null = null;
   readonly watch = new NodeWatch();
   readonly injected = new InjectedErrors();
+  /** Called when the process ends, in whatever way. */
+  onEnd: () => void = () => {};
   protected readonly world: World;
   readonly #options: MachineOptions;
   readonly #device: SeededRandom;
@@ -201,6 +203,7 @@ export abstract class Machine {
   }
 
   protected gone(): void {
+    this.onEnd();
     this.#clock?.stop();
     this.#clock = null;
     this.#diskCalls.clear();

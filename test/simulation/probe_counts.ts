@@ -28,6 +28,8 @@ const SEEDS_MIN: Readonly<Record<Probe, number>> = {
   "repair restores the oldest segments": FULL,
   "follower has missed a purge": FULL,
   "follower truncates": SHORT,
+  "acks=1 waits for a lease or the commit": SHORT,
+  "a handover waits for an ack lease": SHORT,
   "truncation under a held tail": FULL,
   "follower restarts its log": SHORT,
   "follower starts behind remote segments": SHORT,

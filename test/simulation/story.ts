@@ -28,6 +28,7 @@ import { HastyProducer } from "./actors/hasty_producer.ts";
 import { History, Violation } from "./history.ts";
 import { codesIn } from "./injected_errors.ts";
 import { Invariants, checkFencing } from "./invariants.ts";
+import { LeaderAcks } from "./leader_acks.ts";
 import type { Machine } from "./machine.ts";
 import { moreClients } from "./actors/more_clients.ts";
 import type { StoryClient } from "./actors/more_clients.ts";
@@ -110,6 +111,7 @@ const SHORT_METADATA_LOG = {
 /** Segments hold only a few batches, so that truncations and power losses coincide with rolls. */
 const SHORT_SEGMENTS = { "internal.segment.bytes": "500" };
 const DAMAGE_MESSAGE = /^(a log is damaged|the journal has corrupt blocks)/;
+const SESSION_EXPIRED = "a broker is fenced: its heartbeats have stopped";
 const SHORT_LOG = /lacks the segments with offsets/;
 const SETTLE_MS = 3_000;
 /** The number of additional operations after a disk was damaged. */
@@ -146,6 +148,7 @@ class Story {
   readonly #filled: readonly Machine[];
   readonly #faults: Faults;
   readonly #history = new History();
+  readonly #leaderAcks = new LeaderAcks();
   readonly #output = new TransformOutput();
   /** The offsets of the transforming group after it has finished. */
   #finalOffsets: readonly number[] = [];
@@ -208,6 +211,7 @@ class Story {
     this.#tell(JSON.stringify({ swarmPercent: this.#swarm.percent, ...common, ...this.#world.network.settings }));
     this.#whole = options.controllers === "steady" ? null : this.#wholeCluster(common);
     this.#cluster = this.#whole ?? new SteadyCluster(this.#world, { ...common, ...this.#listeners });
+    for (const node of this.#cluster.nodes) node.onEnd = () => this.#leaderAcks.failed(this.#cluster, node.id);
     // A controller exits when its disk is full, which counts as another crash.
     this.#filled = this.#whole === null || (!losesMemory && chance.is(0.3)) ? this.#cluster.machines : [];
     this.#faults = new Faults({
@@ -285,6 +289,10 @@ class Story {
     const warn: Logger["warn"] = (message, fields) => {
       log(message, fields);
       const line = `${message} ${JSON.stringify(fields)}`;
+      const isFailing = (node: Machine): boolean =>
+        node.name === name && (node.disk.fault ?? node.secondDisk?.fault) != null;
+      for (const { id } of this.#cluster.nodes.filter(isFailing)) this.#leaderAcks.failed(this.#cluster, id);
+      if (message === SESSION_EXPIRED) this.#leaderAcks.failed(this.#cluster, fields!.brokerId as number);
       if (message === "checkpoint file not written") this.#staleStarts.add(name);
       const mayBeDamaged =
         this.#damaged.some((each) => each.name === name) || (this.#staleStarts.has(name) && SHORT_LOG.test(line));
@@ -529,13 +537,16 @@ class Story {
     });
     // These producers continue while requests are delayed, because a late request can harm a later transaction.
     const goesOn = () => this.#world.time.nowMs < this.#faults.lateUntilMs;
-    const hasty = new HastyProducer(caller("hasty"));
+    const hasty = new HastyProducer(caller("hasty"), this.#leaderAcks.acknowledged);
     const reader = new Reader(caller("reader"), history);
     const committer = new Committer(caller("committer"), "g");
     return [
       ...producers,
       ...transactions.map((each) => ({ ...each, goesOn })),
-      client("hasty", (chance) => hasty.produce(chance.below(PARTITIONS), chance)),
+      // Its ack leases keep the topic from failing over quickly.
+      ...(this.#swarm.has("hasty")
+        ? [client("hasty", (chance) => hasty.produce(chance.below(PARTITIONS), chance))]
+        : []),
       client("reader", (chance) => reader.read(chance.below(PARTITIONS))),
       client("committer", (chance) => (chance.is(0.6) ? committer.commit() : committer.check())),
       ...this.#groups(),
@@ -657,7 +668,9 @@ class Story {
       const other = replicas.find((id) => !bytesOn(id).equals(expected));
       if (other !== undefined) throw new Violation(`partition ${index} differs between ${leader} and ${other}`);
     }
-    this.#history.judge(partitions.map(({ leader }, index) => committedRecords(partitionOn(leader, index))));
+    const logs = partitions.map(({ leader }, index) => committedRecords(partitionOn(leader, index)));
+    this.#history.judge(logs);
+    this.#leaderAcks.judge(logs);
     this.#output.check(this.#cluster, this.#finalOffsets);
   }
 }

@@ -5,6 +5,7 @@ import type { ImpairedReplica } from "../../core/model/impairment.ts";
 import type { MonotonicMs, Offset } from "../../core/model/offsets.ts";
 import type { LogReport } from "../../core/model/log_report.ts";
 import type { SickBroker } from "../../core/model/sickness.ts";
+import type { LeaseRequest } from "../metadata/ack_leases.ts";
 
 export interface Heartbeat {
   readonly brokerId: number;
@@ -29,6 +30,8 @@ export interface Heartbeat {
   readonly ownDelayMs?: number | null;
   /** The broker's wall clock. Absent, null: this broker never reports it. */
   readonly wallMs?: number | null;
+  /** Absent, null: its ack leases stay as they are. */
+  readonly leases?: LeaseRequest | null;
 }
 
 /** The state transition that a heartbeat causes. */

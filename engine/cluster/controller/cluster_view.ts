@@ -1,4 +1,5 @@
 import type { Uuid } from "../../core/base/uuid.ts";
+import { leaseEpoch } from "../metadata/ack_leases.ts";
 import { hasElr } from "../metadata/eligible_leaders.ts";
 import type { BrokerImage, MetadataImage, PartitionImage, TopicImage } from "../metadata/image.ts";
 import { ownTopicConfigs } from "../metadata/configs/topic_configs.ts";
@@ -66,9 +67,17 @@ export class ClusterView {
       minIsr: Math.min(config.minInsyncReplicas, topic.partitions[0]!.replicas.length),
       hasElr: hasElr(this.image),
       election: election ?? (config.uncleanLeaderElectionEnable ? "unclean" : "online"),
+      isAwaited: (id) => this.#hasStoppedWithLease(id, topic.id),
       epochRisesOnShrink: this.image.metadataVersion < METADATA_VERSION_OF_QUIET_SHRINKS,
       directoryOf: (id) => directoryFor(this.#brokers.get(id)),
     };
+  }
+
+  /** After a crash or a session timeout, the next leader is any eligible replica, as in Kafka. */
+  #hasStoppedWithLease(brokerId: number, topicId: Uuid): boolean {
+    const epoch = leaseEpoch(this.image, { brokerId, topicId });
+    const broker = this.#brokers.get(brokerId);
+    return epoch !== null && (broker?.epoch !== epoch || broker.inControlledShutdown);
   }
 
   /** Brokers before Kafka 3.7 register no directories, so their replicas count as online. */

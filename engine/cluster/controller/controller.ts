@@ -1,13 +1,16 @@
 import { assert } from "../../core/base/assert.ts";
+import type { Uuid } from "../../core/base/uuid.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { ClusterTime } from "../../io/expiry_clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Random } from "../../io/random.ts";
 import { tryTls } from "../../io/runtime/tls.ts";
+import { isHeld, isRecorded, leaseRecords } from "../metadata/ack_leases.ts";
+import type { LeaseRequest } from "../metadata/ack_leases.ts";
 import { unfencedBrokers } from "../metadata/image.ts";
 import type { BrokerImage, ControllerImage, MetadataImage } from "../metadata/image.ts";
-import { MetadataWriter } from "../metadata/metadata_writer.ts";
+import { MetadataWriter, outcomesOf } from "../metadata/metadata_writer.ts";
 import type { StepPlanner, WritableLog, Written } from "../metadata/metadata_writer.ts";
 import { Refusal, stepOf, stepsOf } from "../metadata/plans/plan.ts";
 import type { Outcome, Plan, PlanContext, Steps } from "../metadata/plans/plan.ts";
@@ -32,7 +35,15 @@ import type { Heartbeat } from "./broker_sessions.ts";
 import { ClusterView } from "./cluster_view.ts";
 import { ImpairedReplicas, planHandOvers, planSickHandOvers } from "./hand_over.ts";
 import type { ReplicaHealth } from "./hand_over.ts";
-import { fenceBrokers, isLastInSync, relieveBroker, resumeWaiting, unfenceBrokers } from "./membership.ts";
+import { LeaseRecalls, isLeaseRefusal } from "./lease_recalls.ts";
+import {
+  fenceBrokers,
+  isIndispensable,
+  leadsIrreplaceably,
+  relieveBroker,
+  resumeWaiting,
+  unfenceBrokers,
+} from "./membership.ts";
 import { registerController } from "./plan_controllers.ts";
 import { cordonDirectories, loseDirectories, planDirectories } from "./plan_directories.ts";
 import type { PlacedReplica } from "./plan_directories.ts";
@@ -84,10 +95,12 @@ export interface HeartbeatResponse {
   readonly isCaughtUp: boolean;
   readonly isFenced: boolean;
   readonly shouldShutDown: boolean;
-  /** It acts on `impairedReplicas`. Apache Kafka's controllers and those of earlier releases do not. */
+  /** It acts on `impairedReplicas`. Apache Kafka's controllers do not. */
   readonly handsOver: boolean;
   readonly time: ClusterTime;
   readonly sickBrokers: readonly SickBroker[];
+  /** The topics whose ack leases the broker should return. Null: this controller knows no leases. */
+  readonly recalledLeases: readonly Uuid[] | null;
 }
 
 /** The number of expiry checks per session timeout. */
@@ -98,6 +111,10 @@ const TIMER_EARLY_MS_MAX = 2;
 const SILENCE_MS = 750;
 /** A broker that has been sick for longer has handed over, so there is time to wait for its next regular heartbeat. */
 const [NEW_VERDICT_MS, KNOWN_SILENCE_MS] = [1_500, 3_000];
+/** A request waits this long for ack leases, which is well within the default timeouts of clients. */
+const LEASE_WAIT_MS_MAX = 15_000;
+const LEASE_POLL_MS = 25;
+const LEASED: IsrResponse = { errorCode: ErrorCode.INELIGIBLE_REPLICA, partition: null };
 const NO_OP: MetadataRecord = { kind: "noOp", version: 0, value: {} };
 
 /**
@@ -112,6 +129,8 @@ const NO_OP: MetadataRecord = { kind: "noOp", version: 0, value: {} };
  *      broker's host or its peers fences it sooner
  *  D3  a session changes at once, and the metadata follows when the writer gets to it. So a fencing or unfencing is
  *      planned for the sessions as they are then
+ *  D4  a leader that holds a topic's ack lease is replaced only when it asks for that, its session expires, its disk
+ *      fails, or it is unregistered or registers again
  *
  * Owner: the leader of the metadata log, from `start` to `stop`. Concurrency: changes are planned in call order (see
  * MetadataWriter); a heartbeat that changes nothing waits for none. Errors: KafkaError, with the code for the response.
@@ -130,6 +149,9 @@ export class Controller {
   readonly #sessions: BrokerSessions;
   readonly #impaired = new ImpairedReplicas();
   readonly #sick: SickBrokers;
+  readonly #recalls = new LeaseRecalls();
+  /** The last round of preferred elections may have left some to wait for a lease. */
+  #isBalanceDue = false;
   /** The metadata in which no sick broker had anything left to hand over. */
   #handedOverIn: MetadataImage | null = null;
   /** Where the metadata of earlier controllers ends. */
@@ -199,7 +221,7 @@ export class Controller {
     every(settings.uncleanMs, "missing leaders", () => planMissingLeaders(this.#view()));
     const { balanceMs, idleMs = 0 } = settings;
     if (idleMs > 0) every(idleMs, "no-op", () => [stepOf(NO_OP)]);
-    if (balanceMs !== null) every(balanceMs, "preferred", () => planPreferredLeaders(this.#view(), this.#health));
+    if (balanceMs !== null) every(balanceMs, "preferred", () => this.#planBalance());
   }
 
   /**
@@ -219,12 +241,32 @@ export class Controller {
 
   /** Plans and commits an admin operation. Rejects if a part of it fails. */
   change<Result extends Outcome>(plan: AdminPlanner<Result>): Promise<Written<Result>> {
-    return this.#writer.write(() => this.#planAdmin(plan));
+    return this.#afterLeases(() => this.#writer.write(() => this.#planAdmin(plan)));
   }
 
   /** The same for a client's request, whose failure is in the result. */
   request<Result extends Outcome>(plan: AdminPlanner<Result>): Promise<Written<Result>> {
-    return this.#writer.writeRequest(() => this.#planAdmin(plan));
+    return this.#afterLeases(() => this.#writer.writeRequest(() => confirmed(this.#planAdmin(plan))));
+  }
+
+  /** D4. Repeats an operation for the items that an ack lease has held up. The other items keep their first result. */
+  async #afterLeases<Result extends Outcome>(run: () => Promise<Written<Result>>): Promise<Written<Result>> {
+    const { clock, metadata } = this.#options;
+    let written = await run();
+    const deadlineMs = clock.monotonicMs() + LEASE_WAIT_MS_MAX;
+    while (written.failure === null && written.results.some(isLeaseRefusal)) {
+      const earlier = written.results;
+      const leases = earlier.flatMap((result) => (isLeaseRefusal(result) ? [result.lease] : []));
+      do {
+        if (this.#lifetime.isStopped || clock.monotonicMs() >= deadlineMs) return written;
+        for (const lease of leases) this.#recalls.recall(lease);
+        await this.#lifetime.sleep(LEASE_POLL_MS);
+      } while (this.#lifetime.isStopped || leases.some((lease) => isHeld(metadata.latest, lease)));
+      const again = await run();
+      const results = outcomesOf(again).map((result, at) => (isLeaseRefusal(earlier[at]!) ? result : earlier[at]!));
+      written = { ...again, results, failure: null };
+    }
+    return written;
   }
 
   *#planAdmin<Result>(plan: AdminPlanner<Result>): Steps<Result> {
@@ -299,6 +341,8 @@ export class Controller {
     const { brokerId, metadataOffset } = heartbeat;
     const { epoch: registeredAt } = this.#requireBroker(brokerId, heartbeat.brokerEpoch);
     const broker = (): BrokerImage => this.#requireBroker(brokerId, registeredAt);
+    if (heartbeat.leases != null) this.#recordLeases(broker(), heartbeat.leases);
+    if (this.#recalls.has(brokerId)) this.#repeatHandOvers();
     const step = this.#sessions.hear(heartbeat, {
       nowMs: clock.monotonicMs(),
       registeredAt: registeredAt as Offset,
@@ -347,7 +391,40 @@ export class Controller {
       handsOver: true,
       time: this.#clocks.clusterTime(metadata.latest.brokers),
       sickBrokers: this.sickBrokers,
+      recalledLeases: this.#recalls.announce(brokerId),
     };
+  }
+
+  /** The heartbeat does not wait: the broker uses a lease once its own metadata has it. */
+  #recordLeases({ epoch, id }: BrokerImage, request: LeaseRequest): void {
+    this.#inBackground(`leases ${request.version} of ${id} in ${epoch}`, () => {
+      const { latest } = this.#options.metadata;
+      // From a broker's shutdown until it is in service again, elections wait for it on account of its last leases.
+      const isServing = latest.brokers.get(id)?.epoch === epoch && this.#view().isInService(id);
+      if (!isServing || isRecorded(latest, id, epoch, request)) return [];
+      return [{ records: leaseRecords(latest, id, epoch, request), results: [] }];
+    });
+  }
+
+  /** D4. Those of impaired replicas are repeated at every heartbeat anyway. */
+  #repeatHandOvers(): void {
+    this.#handedOverIn = null;
+    if (this.#hasResumed) this.#inBackground("resume", () => this.#sparingLeases(resumeWaiting(this.#view())));
+    if (this.#isBalanceDue) this.#inBackground("preferred", () => this.#planBalance());
+  }
+
+  *#planBalance(): Steps {
+    const view = this.#view();
+    this.#isBalanceDue = false;
+    for (const step of planPreferredLeaders(view, this.#health)) {
+      if (step.records.some((record) => this.#recalls.postpones(view.image, record))) this.#isBalanceDue = true;
+      else yield step;
+    }
+  }
+
+  /** D4, for steps that are planned on the latest metadata. */
+  #sparingLeases<Result>(steps: Steps<Result>): Steps<Result> {
+    return this.#recalls.withoutPostponed(this.#options.metadata.latest, steps);
   }
 
   /** The latest registration, which may be uncommitted. */
@@ -382,7 +459,7 @@ export class Controller {
 
   /**
    * Fences a broker that probes since `sinceMs` have found dead. Resolves to false if a heartbeat arrived meanwhile, or
-   * if the broker is a partition's last ISR member. It keeps such partitions until its session expires, but leaves the
+   * if the broker is a partition's last ISR member or holds its ack lease. It keeps such partitions until its session expires, but leaves the
    * other ISRs at once.
    */
   async declareDead(brokerId: number, epoch: number, sinceMs: MonotonicMs): Promise<boolean> {
@@ -391,16 +468,16 @@ export class Controller {
     if (!isSilent()) return false;
     const { offset, results } = await this.#writer.write(() => this.#planDeath(brokerId, isSilent));
     const isFenced = results.length > 0;
-    const message = "a broker seems dead: it keeps only the partitions that have no other replica in sync";
+    const message = "a broker seems dead: it keeps only the partitions whose records no other replica may have";
     if (!isFenced && offset >= 0) this.#options.logger.warn(message, { brokerId });
     return isFenced;
   }
 
   *#planDeath(brokerId: number, isSilent: () => boolean): Steps<"fenced"> {
     const view = this.#view();
-    const isLast = yield* isLastInSync(view, brokerId);
+    const isIrreplaceable = yield* leadsIrreplaceably(view, brokerId);
     if (!isSilent()) return;
-    if (isLast) return yield* relieveBroker(view, brokerId);
+    if (isIrreplaceable) return yield* this.#sparingLeases(relieveBroker(view, brokerId));
     this.#sessions.died(brokerId);
     if (!view.broker(brokerId)!.fenced) yield* fenceBrokers(view, [brokerId]);
     yield { records: [], results: ["fenced"] };
@@ -417,6 +494,8 @@ export class Controller {
       const view = this.#view();
       return proposals.values().map((proposal) => {
         const { record, response } = planIsr(view, leaderId, proposal);
+        // The proposal may complete a reassignment that removes the leader, which then repeats it.
+        if (record !== null && this.#recalls.postpones(view.image, record)) return { records: [], results: [LEASED] };
         return { records: record === null ? [] : [record], results: [response] };
       });
     });
@@ -479,7 +558,7 @@ export class Controller {
     this.#toUnfence.set(id, epoch);
     return this.#writer.write(() => {
       const ids = this.#takeDue(this.#toUnfence, false);
-      return ids.length === 0 ? [] : unfenceBrokers(this.#view(), ids);
+      return ids.length === 0 ? [] : this.#sparingLeases(unfenceBrokers(this.#view(), ids));
     });
   }
 
@@ -498,7 +577,7 @@ export class Controller {
   #resume(): void {
     if (this.#hasResumed || !this.#sessions.haveAllReported) return;
     this.#hasResumed = true;
-    this.#inBackground("resume", () => resumeWaiting(this.#view()));
+    this.#inBackground("resume", () => this.#sparingLeases(resumeWaiting(this.#view())));
   }
 
   /** A paused or CPU-starved controller has not read its queued heartbeats, so the stall must not expire sessions. */
@@ -534,7 +613,7 @@ export class Controller {
   *#planHandOver(brokerId: number): Steps {
     const reasons = new Set<string>();
     let partitions = 0;
-    for (const { records, results } of planHandOvers(this.#view(), this.#health, brokerId)) {
+    for (const { records, results } of this.#sparingLeases(planHandOvers(this.#view(), this.#health, brokerId))) {
       for (const { impairment } of results) reasons.add(impairmentText(impairment));
       partitions += results.length;
       yield { records, results: [] };
@@ -565,7 +644,7 @@ export class Controller {
     this.#inBackground("sick", () => {
       // Any record of this plan makes another image, in which the next review looks again.
       this.#handedOverIn = metadata.latest;
-      return planSickHandOvers(this.#view(), this.#health);
+      return this.#sparingLeases(planSickHandOvers(this.#view(), this.#health));
     });
   }
 
@@ -576,7 +655,7 @@ export class Controller {
     return !this.#sessions.wasHeardSince(brokerId, sinceMs) && missesObserver?.(brokerId) === true;
   }
 
-  /** As in `declareDead`, the last ISR member of a partition keeps it until its session expires. */
+  /** A broker that some partition cannot do without is only sick until its session expires. */
   #fenceSilent(brokerId: number, nowMs: MonotonicMs): void {
     const silenceMs = nowMs - this.#sick.sickSinceMs(brokerId) < NEW_VERDICT_MS ? SILENCE_MS : KNOWN_SILENCE_MS;
     const isSilent = (): boolean => !this.#sessions.wasHeardSince(brokerId, (nowMs - silenceMs) as MonotonicMs);
@@ -587,7 +666,7 @@ export class Controller {
 
   *#planSilence(brokerId: number, isSilent: () => boolean): Steps {
     const view = this.#view();
-    if (view.broker(brokerId)?.fenced !== false || (yield* isLastInSync(view, brokerId)) || !isSilent()) return;
+    if (view.broker(brokerId)?.fenced !== false || (yield* isIndispensable(view, brokerId)) || !isSilent()) return;
     this.#sessions.fenced(brokerId);
     this.#options.logger.warn("a broker is fenced: it is silent towards the controller and a peer", { brokerId });
     yield* fenceBrokers(view, [brokerId]);
@@ -611,4 +690,16 @@ export class Controller {
       this.#options.logger.warn("metadata could not be changed", { reason: error.message });
     });
   }
+}
+
+/** D1. A controller that is cut off knows of no successor, and only a commit shows that its results still hold. */
+function* confirmed<Result>(steps: Steps<Result>): Steps<Result> {
+  let hasResults = false;
+  let hasRecords = false;
+  for (const step of steps) {
+    hasResults ||= step.results.length > 0;
+    hasRecords ||= step.records.length > 0;
+    yield step;
+  }
+  if (hasResults && !hasRecords) yield stepOf(NO_OP);
 }

@@ -1,5 +1,7 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 import { CORDON_CONFIG } from "../../core/config/rebalance_config.ts";
+import { quickIsrMin } from "../../core/model/sickness.ts";
+import { isHeld, leaseRecords } from "../metadata/ack_leases.ts";
 import { configRecord } from "../metadata/configs/topic_configs.ts";
 import { ConfigResourceType } from "../metadata/image.ts";
 import { hasCordonConfig } from "../metadata/plans/placement.ts";
@@ -27,13 +29,24 @@ export function* fenceBrokers(view: ClusterView, brokerIds: readonly number[]): 
   for (const broker of brokers) yield stepOf(brokerChangeRecord(broker, change, view.image.metadataVersion));
 }
 
-/** Whether the broker leads a partition that no other ISR member could lead. */
-export function* isLastInSync(view: ClusterView, brokerId: number): Search<boolean> {
+/** Whether the broker leads a partition that no other ISR member could lead, or only without acknowledged records. */
+export function* leadsIrreplaceably(view: ClusterView, brokerId: number): Search<boolean> {
   if (view.image.tally.ledBy(brokerId) === 0) return false;
-  return yield* somePartition(
-    view,
-    (partition, topic) => partition.leader === brokerId && !hasOtherInSync(view, topic, partition, brokerId),
-  );
+  return yield* somePartition(view, (partition, topic) => isIrreplaceable(view, topic, partition, brokerId));
+}
+
+/** Whether some partition cannot do without a broker that may only be slow: see `leadsIrreplaceably` and `quickIsrMin`. */
+export function isIndispensable(view: ClusterView, brokerId: number): Search<boolean> {
+  return somePartition(view, (partition, topic) => {
+    if (!partition.isr.includes(brokerId)) return false;
+    const isTooSmall = partition.isr.length <= quickIsrMin(partition, view.rulesOf(topic, partition).minIsr);
+    return isTooSmall || isIrreplaceable(view, topic, partition, brokerId);
+  });
+}
+
+function isIrreplaceable(view: ClusterView, topic: TopicImage, partition: PartitionImage, brokerId: number): boolean {
+  if (partition.leader !== brokerId) return false;
+  return isHeld(view.image, { brokerId, topicId: topic.id }) || !hasOtherInSync(view, topic, partition, brokerId);
 }
 
 /**
@@ -154,7 +167,8 @@ export function* unregisterBroker(view: ClusterView, brokerId: number): Steps {
   // A node that later registers with this ID must get replicas again.
   const uncordon = configRecord(ConfigResourceType.BROKER, String(brokerId), CORDON_CONFIG, null);
   yield* replaceIncarnation(view, brokerId, false);
-  yield stepOf(...(hasCordonConfig(view.image, brokerId) ? [uncordon] : []), {
+  const leases = leaseRecords(view.image, brokerId, epoch, { version: 0, topicIds: [] });
+  yield stepOf(...leases, ...(hasCordonConfig(view.image, brokerId) ? [uncordon] : []), {
     kind: "unregisterBroker",
     version: 0,
     value: { brokerId, brokerEpoch: epoch },

@@ -41,6 +41,8 @@ export interface PartitionRules {
   /** Whether eligible leaders are remembered (KIP-966). */
   readonly hasElr: boolean;
   readonly election: ElectionKind;
+  /** Whether the broker stopped in order with acknowledged records that are uncommitted. Absent: none did. */
+  readonly isAwaited?: (brokerId: number) => boolean;
   /** Before Kafka 3.6 followers needed a new leader epoch when the in-sync set shrank. */
   readonly epochRisesOnShrink: boolean;
   /** The default directory for a new replica. */
@@ -66,8 +68,10 @@ export function nextPartition(
   const [known = NO_LEADER, ...more] = lastKnownElr;
   const lastLeader = rules.hasElr && more.length === 0 && stays(known) ? known : null;
   const standIn = lastLeader === null ? null : standInFor(lastLeader, moved.replicas, rules.minIsr, logs);
+  const awaited = eligible.filter((id) => rules.isAwaited?.(id) === true && [before.leader, known].includes(id));
+  const electable = awaited.length > 0 ? awaited : eligible;
   const { leader, losesRecords } = elect(
-    { replicas: moved.replicas, isr: moved.isr, eligible, lastLeader: standIn, leader: before.leader },
+    { replicas: moved.replicas, isr: moved.isr, eligible: electable, lastLeader: standIn, leader: before.leader },
     rules.election,
     (id) => rules.canLead(id) && !isDamaged(logs.reports.get(id)),
     logs,

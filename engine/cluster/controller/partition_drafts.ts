@@ -1,3 +1,4 @@
+import { isHeld } from "../metadata/ack_leases.ts";
 import type { MetadataImage, PartitionImage, TopicImage } from "../metadata/image.ts";
 import type { Steps } from "../metadata/plans/plan.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
@@ -34,9 +35,36 @@ export class PartitionDrafts {
     edit: PartitionEdit,
     election: ElectionKind | null = null,
   ): boolean {
+    return this.#put(topic, index, this.#next(view, topic, index, edit, election));
+  }
+
+  /** Like `change`, for one that can wait. "leased": it would replace a leader that holds the topic's ack lease. */
+  changeUnlessLeased(
+    view: ClusterView,
+    topic: TopicImage,
+    index: number,
+    edit: PartitionEdit,
+    election: ElectionKind | null = null,
+  ): "changed" | "same" | "leased" {
+    const { leader } = this.find(topic, index)!;
+    const after = this.#next(view, topic, index, edit, election);
+    if (after.leader !== leader && isHeld(this.#image, { brokerId: leader, topicId: topic.id })) return "leased";
+    return this.#put(topic, index, after) ? "changed" : "same";
+  }
+
+  #next(
+    view: ClusterView,
+    topic: TopicImage,
+    index: number,
+    edit: PartitionEdit,
+    election: ElectionKind | null,
+  ): PartitionImage {
     const before = this.find(topic, index)!;
-    const rules = view.rulesOf(topic, before, election);
-    const after = nextPartition(before, edit, rules, view.logsOf(topic.id, index));
+    return nextPartition(before, edit, view.rulesOf(topic, before, election), view.logsOf(topic.id, index));
+  }
+
+  #put(topic: TopicImage, index: number, after: PartitionImage): boolean {
+    const before = this.find(topic, index)!;
     if (after === before) return false;
     const changed = this.#changed.get(topic) ?? new Map<number, PartitionImage>();
     this.#changed.set(topic, changed.set(index, after));

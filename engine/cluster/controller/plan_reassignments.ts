@@ -7,6 +7,7 @@ import type { Outcome, PlanContext, Steps } from "../metadata/plans/plan.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { ClusterView } from "./cluster_view.ts";
 import type { ElectionKind } from "./election.ts";
+import type { LeaseRefusal } from "./lease_recalls.ts";
 import { PartitionDrafts } from "./partition_drafts.ts";
 import type { PartitionEdit } from "./partition_change.ts";
 import { revertReassignment, startReassignment } from "./reassignment.ts";
@@ -44,10 +45,16 @@ export function planReassignments(
           ? cancelled(view, topic, partitionIndex, partition)
           : started(context, partition, replicas, allowsOtherFactor, view.rulesOf(topic, partition).canLead);
       budget.addReplicas(name, missingIn(partition.replicas, replicas ?? []));
-      drafts.change(view, topic, partitionIndex, edit);
+      const isLeased = drafts.changeUnlessLeased(view, topic, partitionIndex, edit) === "leased";
+      return isLeased ? leaseRefusal(ErrorCode.REQUEST_TIMED_OUT, topic, partition) : DONE;
     });
-    return "refusal" in planned ? planned.refusal : DONE;
+    return "refusal" in planned ? planned.refusal : planned.value;
   });
+}
+
+function leaseRefusal(errorCode: ErrorCode, topic: TopicImage, { leader }: PartitionImage): LeaseRefusal {
+  const text = `Broker ${leader} has acknowledged records that its followers lack. Try again when they have caught up.`;
+  return { ...refused(errorCode, text), lease: { brokerId: leader, topicId: topic.id } };
 }
 
 function requireTopic({ image }: PlanContext, name: string): TopicImage {
@@ -119,7 +126,9 @@ export function planElections(
       const text = `The preferred leader, broker ${replicas[0]}, is sick. Try again when it has recovered.`;
       return refused(ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE, text);
     }
-    if (drafts.change(view, topic, partitionIndex, {}, kind)) return DONE;
+    const outcome = drafts.changeUnlessLeased(view, topic, partitionIndex, {}, kind);
+    if (outcome === "changed") return DONE;
+    if (outcome === "leased") return leaseRefusal(ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE, topic, partition);
     return kind === "preferred" ? NO_PREFERRED : NOBODY_ELIGIBLE;
   });
 }

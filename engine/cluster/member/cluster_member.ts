@@ -24,6 +24,7 @@ import { sicknessAdvice, symptomText } from "../../core/model/sickness.ts";
 import type { SickBroker } from "../../core/model/sickness.ts";
 import type { Suspicions } from "../raft/election/challenger.ts";
 import type { SickPeers } from "../replication/sick_peers/sick_peers.ts";
+import { LeaseHolder } from "../replication/lease_holder.ts";
 import { LostLeaders } from "../replication/lost_leaders.ts";
 import type { FetcherSettings } from "../replication/replica_fetcher.ts";
 import { Replication } from "../replication/replication.ts";
@@ -89,8 +90,8 @@ const TIME_DELAY_MS_MAX = 10_000;
 
 /** The controller hears of a new impairment this soon, whatever the heartbeat interval is. */
 const IMPAIRMENT_CHECK_MS = 250;
-/** Partitions wait for reports that did not fit the last heartbeat. */
-const PAGE_INTERVAL_MS = 500;
+/** Partitions wait for reports that did not fit the last heartbeat, and handovers for the recall of an ack lease. */
+const HURRIED_INTERVAL_MS = 500;
 
 /**
  * ClusterMember: a broker's cluster membership, from registration to shutdown.
@@ -110,8 +111,11 @@ export class ClusterMember implements Suspicions {
   #wantsFence = true;
   /** The controller has not accepted `#registration` yet. */
   #mustRegister = false;
-  /** Whether the broker must self-fence because its disk no longer accepts writes. */
-  #mustSelfFence = () => false;
+  /** The broker must self-fence at once, because its disk has failed. */
+  #isUnusable = () => false;
+  /** The broker should self-fence, because its disk is full or stalled. */
+  #shouldYield = () => false;
+  #leases: LeaseHolder | null = null;
   #impairedReplicas = (): readonly ImpairedReplica[] => [];
   #leaderlessLogs = (): Page<LogReport> => pageOf([], 0);
   /** Chooses the next page of reports. */
@@ -216,9 +220,9 @@ export class ClusterMember implements Suspicions {
       failed.includes(directoryId) ||
       (failed.length > 0 && !recordsDirectories(metadata.image.metadataVersion)) ||
       directories.ids.every((id) => failed.includes(id));
-    this.#mustSelfFence = () =>
-      isUnusable(directories.failedIds()) ||
-      (!this.#controllerHandsOver && selfFencing.wantsFence(metadata.image, directory.impairment));
+    this.#isUnusable = () => isUnusable(directories.failedIds());
+    this.#shouldYield = () =>
+      !this.#controllerHandsOver && selfFencing.wantsFence(metadata.image, directory.impairment);
     const syncs = directories.disks.map(({ pendingSyncs }) => pendingSyncs);
     this.#ownDelay = new OwnDelay(syncs, IMPAIRMENT_CHECK_MS);
     for (const disk of directories.disks) disk.onFault(() => void this.#beat());
@@ -245,7 +249,16 @@ export class ClusterMember implements Suspicions {
       });
       this.#sickPeers = replication.sickPeers;
       const image = () => node.image;
-      return new ReplicaRoles({ nodeId, clock, lagMsMax, replication, image, checkpointedHighWatermark });
+      const leases = (this.#leases = new LeaseHolder({
+        nodeId,
+        clock,
+        image,
+        lifetime: this.#lifetime,
+        brokerEpoch: () => this.#epoch,
+        reviewIsr: (partition) => replication.look(partition),
+        onChange: () => void this.#beat(),
+      }));
+      return new ReplicaRoles({ nodeId, clock, lagMsMax, replication, leases, image, checkpointedHighWatermark });
     };
     return { metadata, roles, peers: this.#peers, retractCleanShutdown: () => this.#retractCleanShutdown() };
   }
@@ -285,6 +298,7 @@ export class ClusterMember implements Suspicions {
       id !== this.#options.nodeId && !fenced && before.brokers.get(id)?.fenced !== false;
     if (this.#lacksClusterTime && now.brokers.values().some(hasEntered)) void this.#beat();
     if (now.brokers !== before.brokers) this.#hangUpOnFenced(now);
+    if (now.parts.configs !== before.parts.configs) this.#leases?.review();
   }
 
   /** A frozen broker closes nothing, and transactions would wait for it long after others have taken over. */
@@ -302,6 +316,7 @@ export class ClusterMember implements Suspicions {
   /** Requests a controlled shutdown. Resolves when the controller allows it, or is unreachable. */
   leave(): Promise<void> {
     this.#wantsShutdown = true;
+    this.#leases?.suspend(true);
     void this.#beat();
     const { clock, settings } = this.#options;
     const silenceMsMax = Math.max(SHUTDOWN_SILENCE_MS, SHUTDOWN_HEARTBEATS * settings.heartbeatMs);
@@ -367,7 +382,7 @@ export class ClusterMember implements Suspicions {
     this.#hangUpOnFenced(this.#metadata.image);
     const sentMs = clock.monotonicMs();
     this.#heardMs ??= sentMs;
-    let isPaging = false;
+    let isHurried = false;
     try {
       if (this.#mustRegister) {
         this.#epoch = await controller.registerBroker(this.#registration!);
@@ -379,12 +394,17 @@ export class ClusterMember implements Suspicions {
       }
       const impaired = pageOf(this.#impairedReplicas(), this.#acceptedHeartbeats);
       const leaderless = this.#leaderlessLogs();
+      const yields = this.#shouldYield();
+      this.#leases?.suspend(yields || this.#wantsShutdown);
+      // The controller moves all partitions when it is asked to, so followers must have caught up before.
+      const isDrained = this.#leases?.isDrained ?? true;
       const response = await controller.heartbeat({
         brokerId: nodeId,
         brokerEpoch: this.#epoch,
         metadataOffset: this.#metadata.image.position.offset,
-        wantsFence: this.#wantsFence || this.#mustSelfFence(),
-        wantsShutdown: this.#wantsShutdown,
+        wantsFence: this.#wantsFence || this.#isUnusable() || (yields && isDrained),
+        wantsShutdown: this.#wantsShutdown && isDrained,
+        leases: this.#leases?.request ?? null,
         impairedReplicas: impaired.items,
         impairedPages: impaired.pageCount,
         leaderlessLogs: leaderless.items,
@@ -394,7 +414,9 @@ export class ClusterMember implements Suspicions {
         wallMs: this.#expiry!.ownMs(),
       });
       this.#acceptedHeartbeats++;
-      isPaging = response.handsOver && impaired.pageCount + leaderless.pageCount > 2;
+      this.#leases?.hear(response.recalledLeases);
+      const isPaging = response.handsOver && impaired.pageCount + leaderless.pageCount > 2;
+      isHurried = isPaging || this.#leases?.mayBeRecalled === true;
       this.#controllerHandsOver = response.handsOver;
       this.#sickPeers?.takeVerdicts(response.sickBrokers);
       this.#lacksClusterTime = response.handsOver && response.time.kind !== "between";
@@ -415,7 +437,7 @@ export class ClusterMember implements Suspicions {
     } finally {
       this.#isBeating = false;
       // Counted from the send, so that a heartbeat that timed out is repeated at once.
-      const intervalMs = Math.min(settings.heartbeatMs, isPaging ? PAGE_INTERVAL_MS : Infinity);
+      const intervalMs = Math.min(settings.heartbeatMs, isHurried ? HURRIED_INTERVAL_MS : Infinity);
       const waitMs = this.#hasPendingChange ? 0 : Math.max(0, sentMs + intervalMs - clock.monotonicMs());
       this.#cancelBeat = this.#lifetime.after(waitMs, () => void this.#beat());
     }

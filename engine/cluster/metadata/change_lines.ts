@@ -3,6 +3,7 @@ import { Operation, PatternType, Permission, ResourceType } from "../../core/mod
 import { findBrokerConfig } from "../../core/config/broker_config_table.ts";
 import { isSensitive } from "../../core/config/config_definition.ts";
 import { formatHostAndPort } from "../../core/config/listener.ts";
+import { isLeaseResource } from "./ack_leases.ts";
 import { changedPartitions, isUncleanElection, missingIn } from "./changed_partitions.ts";
 import type { ChangedPartition } from "./changed_partitions.ts";
 import { changedNames } from "./configs/changed_names.ts";
@@ -77,7 +78,7 @@ function* ofConfigs(image: MetadataImage, { base, changedConfigs }: ImageDelta):
   for (const key of changedConfigs) {
     const [before, now] = [base.parts.configs.get(key), image.parts.configs.get(key)];
     const resource = now ?? before;
-    if (resource === undefined) continue;
+    if (resource === undefined || isLeaseResource(resource)) continue;
     const comesOrGoes = image.topic(resource.name)?.id !== base.topic(resource.name)?.id;
     if (resource.type === ConfigResourceType.TOPIC && comesOrGoes) continue;
     const of = { [nameIn(ConfigResourceType, resource.type).toLowerCase()]: resource.name || "(all)" };

@@ -199,9 +199,10 @@ export function outcomesOf<Result extends Outcome>(written: Omit<Written<Result>
   const { committedResults, failure, results } = written;
   if (failure === null) return results;
   const refusal = refused(failure.errorCode, failure.message);
-  return results.map((result, at) =>
-    at >= committedResults && result.errorCode === ErrorCode.NONE ? { ...result, ...refusal } : result,
-  );
+  // A deposed controller's refusals may be outdated too.
+  const isVoid = ({ errorCode }: Outcome): boolean =>
+    errorCode === ErrorCode.NONE || failure.errorCode === ErrorCode.NOT_CONTROLLER;
+  return results.map((result, at) => (at >= committedResults && isVoid(result) ? { ...result, ...refusal } : result));
 }
 
 /** For a request that only asks for validation. */

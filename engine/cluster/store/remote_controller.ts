@@ -208,6 +208,8 @@ export class RemoteController {
       suspects: heartbeat.suspects ?? [],
       ownDelayMs: heartbeat.ownDelayMs ?? -1,
       wallMs: heartbeat.wallMs ?? -1,
+      leaseVersion: heartbeat.leases?.version ?? -1,
+      leasedTopics: heartbeat.leases?.topicIds ?? [],
       offlineLogDirs: this.#options.offlineDirectories(),
       cordonedLogDirs: this.#options.cordonedDirectories?.() ?? null,
     });

@@ -3,7 +3,7 @@ import type { Clock } from "../../io/clock.ts";
 import type { BrokerImage, MetadataImage, PartitionImage } from "../metadata/image.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import type { Problem } from "../../core/model/problem.ts";
-import type { Partition, Successor } from "../../storage/partition/partition.ts";
+import type { AckLeases, Partition, Successor } from "../../storage/partition/partition.ts";
 import type { Replication } from "../replication/replication.ts";
 
 export interface ReplicaRolesOptions {
@@ -12,6 +12,7 @@ export interface ReplicaRolesOptions {
   /** replica.lag.time.max.ms */
   readonly lagMsMax: number;
   readonly replication: Replication;
+  readonly leases: AckLeases;
   readonly image: () => MetadataImage;
   /** The high watermark that the last run checkpointed, or null. */
   readonly checkpointedHighWatermark: (topic: string, index: number) => Offset | null;
@@ -107,7 +108,7 @@ export class ReplicaRoles {
 
   #lead(partition: Partition, state: PartitionImage): void {
     const { addingReplicas, eligibleLeaderReplicas, isr, leaderEpoch, partitionEpoch, replicas } = state;
-    const { clock, lagMsMax, nodeId, replication } = this.#options;
+    const { clock, lagMsMax, leases, nodeId, replication } = this.#options;
     if (replicas.length === 1) {
       replication.forget(partition);
       this.#alone.add(partition);
@@ -123,6 +124,7 @@ export class ReplicaRoles {
       partitionEpoch,
       replicas,
       addingReplicas,
+      leases,
       watch: replication.sickPeers ?? undefined,
       minIsr: Math.min(partition.log.config.minInsyncReplicas, replicas.length),
       isEligible: (id, epoch) => this.#isEligible(id, epoch),

@@ -40,6 +40,8 @@ export type Probe =
   | "a peer is silent"
   | "a leader learns of its successor from a follower"
   | "a link loses packets"
+  | "acks=1 waits for a lease or the commit"
+  | "a handover waits for an ack lease"
   | "a sick quorum leader is challenged"
   | "metadata change is split"
   | "committed metadata is applied in slices"

@@ -120,7 +120,7 @@ export interface Removal {
  *  E1  the high watermark never decreases, and does not advance while fewer than `minIsr` are in sync (KIP-966)
  *  E2  a replica proposed to join or leave the ISR counts as a member until the
  *      controller refuses or the metadata has the change
- *  E3  a follower joins only after reaching the high watermark and the beginning of this epoch
+ *  E3  a follower joins only after reaching the high watermark, the beginning of this epoch, and what `requireOfIsr` asks
  *  E4  a follower that has stopped fetching, or makes no progress, does not join
  *  E5  avoiding a broker never leaves fewer than a majority of the replicas, or than `minIsr`, in the ISR
  *  E6  once commits have gone ahead without a follower, they wait for it again only after it has caught up
@@ -138,13 +138,15 @@ export class Leadership {
   /** The last observed log end offset. */
   #written: Offset;
   #durable: Offset;
+  /** E3 */
+  #joinOffset: Offset;
 
   constructor(options: LeadershipOptions) {
     assert(options.highWatermark <= options.epochStart, "a high watermark beyond the log", options.nodeId);
     this.#options = options;
     this.#state = options;
     this.#highWatermark = options.highWatermark;
-    this.#written = this.#durable = options.epochStart;
+    this.#written = this.#durable = this.#joinOffset = options.epochStart;
     this.#watch = options.watch ?? UNWATCHED;
     this.#ownProgress = this.#watch.progressOf(options.nodeId);
     this.#followReplicas(options.nowMs);
@@ -310,6 +312,19 @@ export class Leadership {
     this.#proposed = null;
   }
 
+  /** Admits no further follower that lacks records below `offset`, and returns whether every member has them. */
+  requireOfIsr(offset: Offset): boolean {
+    if (offset > this.#joinOffset) this.#joinOffset = offset;
+    return this.#followers.entries().every(([id, follower]) => follower.offset >= offset || !this.counts(id));
+  }
+
+  /** Followers that lack records below `offset`, and have not fetched since `sinceMs`, count as lagging. */
+  giveUpOn(offset: Offset, sinceMs: number): void {
+    for (const follower of this.#followers.values()) {
+      if (follower.offset < offset && follower.lastFetchMs < sinceMs) follower.caughtUpMs = NEVER;
+    }
+  }
+
   /** The ISR followers whose log covers `from`, most up to date first. */
   followersWith(from: Offset): readonly number[] {
     return [...this.#followers]
@@ -395,8 +410,8 @@ export class Leadership {
 
   /** E3, E4 */
   #hasReached(id: number, follower: Follower, ends: LogEnds): boolean {
-    const { epochStart, lagMsMax } = this.#options;
-    const hasReached = follower.offset >= this.#highWatermark && follower.offset >= epochStart;
+    const { lagMsMax } = this.#options;
+    const hasReached = follower.offset >= this.#highWatermark && follower.offset >= this.#joinOffset;
     // Below min.insync.replicas the high watermark stands still, so it alone proves nothing.
     const isFetching =
       ends.nowMs - this.#requestedAtMs(follower) <= lagMsMax && (follower.hasAdvanced || this.#isNear(follower, ends));

@@ -45,6 +45,11 @@ export interface ReplicaWatch extends BrokerWatch {
   awaited(partition: Partition, endOffset: Offset, by: "isr" | "leader"): void;
 }
 
+/** Decides when a leader may acknowledge an `acks=1` write that its followers lack. */
+export interface AckLeases {
+  acknowledge(partition: Partition, appended: Appended, waiter: AckWaiter): void;
+}
+
 /** How a partition with several replicas is led. */
 export interface LeadingOptions extends ReplicaState {
   readonly nodeId: number;
@@ -52,6 +57,8 @@ export interface LeadingOptions extends ReplicaState {
   readonly lagMsMax: number;
   readonly isEligible: LeadershipOptions["isEligible"];
   readonly watch?: ReplicaWatch | undefined;
+  /** Absent: it always may. */
+  readonly leases?: AckLeases | undefined;
   /** They have all committed records, like the ISR. Absent: none. */
   readonly eligibleLeaderReplicas?: readonly number[];
   /** As this node last knew it, for a partition that it has not served since its start. */
@@ -380,11 +387,21 @@ export class Partition {
 
   /** Tells the waiter when this replica has stored the batch (acks=1), or all in-sync replicas have (acks=all). */
   whenAcked(appended: Appended, by: "isr" | "leader", waiter: AckWaiter): void {
-    if (by === "leader" && appended.isPending) this.#noteAwaited(appended, by);
-    if (by === "leader" || this.#role === ALONE) return appended.whenSettled(waiter);
+    const role = this.#role;
+    if (role === ALONE) return appended.whenSettled(waiter);
+    if (by === "leader" && role.kind === "leading") {
+      const { leases } = role.options;
+      return leases === undefined ? this.whenStored(appended, waiter) : leases.acknowledge(this, appended, waiter);
+    }
     const outcome = this.#awaitCommit(appended);
     if (outcome === "pending") (this.#commits ??= new OffsetWaiters()).add(waiter);
     else waiter.onAck(outcome);
+  }
+
+  /** Tells the waiter when this replica has stored the batch, whoever leads by then. */
+  whenStored(appended: Appended, waiter: AckWaiter): void {
+    if (appended.isPending) this.noteAwaited(appended.endOffset, "leader");
+    appended.whenSettled(waiter);
   }
 
   /** `whenAcked` by the ISR as a promise, which the appends of one write share. */
@@ -401,11 +418,11 @@ export class Partition {
     if (appended.write?.error != null) return appended.write.error;
     if (this.isFollowing || this.#isGone) return this.#notLeading();
     if (appended.endOffset <= this.#sharedHighWatermark!) return null;
-    this.#noteAwaited(appended, "isr");
+    this.noteAwaited(appended.endOffset, "isr");
     return "pending";
   }
 
-  #noteAwaited({ endOffset }: Appended, by: "isr" | "leader"): void {
+  noteAwaited(endOffset: Offset, by: "isr" | "leader"): void {
     if (this.#role.kind === "leading") this.#role.options.watch?.awaited(this, endOffset, by);
   }
 

@@ -1,9 +1,12 @@
 /** Tests the content and timing of the active controller's responses, on a simulated quorum of three. */
 import { expect, test } from "bun:test";
+import { ZERO_UUID } from "../../../engine/core/base/uuid.ts";
 import { Controller } from "../../../engine/cluster/controller/controller.ts";
 import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
 import { featureLevelRecord } from "../../../engine/cluster/metadata/image_records.ts";
 import { KNOWN_FEATURES } from "../../../engine/cluster/metadata/known_features.ts";
+import { outcomesOf } from "../../../engine/cluster/metadata/metadata_writer.ts";
+import { planDeleteTopics } from "../../../engine/cluster/metadata/plans/plan_topic_deletion.ts";
 import { planCreateTopics } from "../../../engine/cluster/metadata/plans/plan_topics.ts";
 import { BrokerConfig } from "../../../engine/core/config/broker_config.ts";
 import { ErrorCode } from "../../../engine/core/model/error_code.ts";
@@ -65,7 +68,7 @@ function active(idleMs = 0) {
         ({ results }) => results[0]!.errorCode,
         (error: { errorCode: ErrorCode }) => error.errorCode,
       );
-  return { beat, clock, create, leader, metadata, quorum, world };
+  return { beat, clock, controller, create, leader, metadata, quorum, world };
 }
 
 test("a topic that never reaches a majority is not said to exist", () => {
@@ -76,6 +79,17 @@ test("a topic that never reaches a majority is not said to exist", () => {
     ErrorCode.NOT_CONTROLLER,
     ErrorCode.NOT_CONTROLLER,
   ]);
+});
+
+test("a controller that is cut off does not say that a topic is missing, which its successor may have created", () => {
+  const { controller, leader, quorum, world } = active();
+  const remove = () => {
+    const written = controller.request((context) => planDeleteTopics(context, [{ name: "new", topicId: ZERO_UUID }]));
+    return outcomesOf(world.wait(written))[0]!.errorCode;
+  };
+  expect(remove()).toBe(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION);
+  for (const node of quorum.nodes) if (node !== leader) node.powerOff();
+  expect(remove()).toBe(ErrorCode.NOT_CONTROLLER);
 });
 
 test("a broker gets no replicas while it stops, but afterwards", () => {

@@ -70,6 +70,7 @@ function broker(disks: readonly SimulatedDisk[]) {
           isFenced: heartbeat.wantsFence,
           shouldShutDown: false,
           handsOver: true,
+          recalledLeases: [],
           sickBrokers: [],
           time: { kind: "uncompared" },
         });

@@ -86,7 +86,7 @@ export class SickPeers implements ReplicaWatch {
     return this.#reports;
   }
 
-  /** As of the last heartbeat response. Apache Kafka's controllers and those of earlier releases give none. */
+  /** As of the last heartbeat response. Apache Kafka's controllers give none. */
   get verdicts(): readonly SickBroker[] {
     return this.#verdicts;
   }

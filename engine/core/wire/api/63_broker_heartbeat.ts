@@ -5,8 +5,8 @@
  * Controller listeners only.
  *
  * `impairedReplicas`, `handsOver` (cluster/controller/hand_over.ts), `leaderlessLogs` (log_reports.ts), the times
- * (clock_reports.ts), `suspects`, `ownDelayMs` and `sickBrokers` (sick_brokers.ts) are Millrace's. Apache Kafka skips
- * tags that it does not know.
+ * (clock_reports.ts), `suspects`, `ownDelayMs`, `sickBrokers` (sick_brokers.ts) and the leases (lease_recalls.ts) are
+ * Millrace's. Apache Kafka skips tags that it does not know.
  */
 import { OWN_TAGS_FROM } from "../own_tags.ts";
 import { array, bool, int16, int32, int64, int8, message, nullableArray, uuid } from "../schema.ts";
@@ -47,6 +47,8 @@ export const brokerHeartbeatRequest = message({
     ownDelayMs: int32({ default: -1, tag: OWN_TAGS_FROM + 4 }),
     impairedPages: int32({ default: 1, tag: OWN_TAGS_FROM + 5 }),
     leaderlessPages: int32({ default: 1, tag: OWN_TAGS_FROM + 6 }),
+    leaseVersion: int64({ default: -1, tag: OWN_TAGS_FROM + 7 }),
+    leasedTopics: array(uuid(), { tag: OWN_TAGS_FROM + 8 }),
   }),
 });
 
@@ -66,5 +68,6 @@ export const brokerHeartbeatResponse = message({
     earliestMs: int64({ default: -1, tag: OWN_TAGS_FROM + 1 }),
     latestMs: int64({ default: -1, tag: OWN_TAGS_FROM + 2 }),
     sickBrokers: array({ brokerId: int32(), symptom: int8() }, { tag: OWN_TAGS_FROM + 3 }),
+    recalledLeases: nullableArray(uuid(), { default: null, tag: OWN_TAGS_FROM + 4 }),
   }),
 });
