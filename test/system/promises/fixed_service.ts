@@ -2,8 +2,10 @@
 import { join } from "node:path";
 import { Client } from "../../../engine/cluster/client/client.ts";
 import { printed } from "../../support/cli/harness.ts";
+import { childrenOf, isGone } from "../../support/node/services.ts";
 import { Program } from "../../support/programs/process.ts";
 import { serverEntryOf } from "../../support/programs/server_entry.ts";
+import { until } from "../../support/programs/until.ts";
 import { TIMELESS } from "./contents.ts";
 
 export const CURRENT = join(import.meta.dir, "../../..");
@@ -73,6 +75,16 @@ export class FixedService implements AsyncDisposable {
 
   async stop(): Promise<void> {
     if ((await this.#program.stop()) !== 0) throw new Error(this.#program.output);
+  }
+
+  /** Sends SIGKILL to the supervisor and all brokers. */
+  async kill(): Promise<void> {
+    const brokers = childrenOf(this.#program.pid);
+    // A running supervisor would restart them.
+    this.#program.signal("SIGSTOP");
+    for (const pid of brokers) process.kill(pid, "SIGKILL");
+    await this.#program.kill();
+    await until("the brokers have exited", () => brokers.every(isGone));
   }
 
   /** A signal lets a supervisor wait for its brokers, so the ports are free afterwards. */

@@ -3,25 +3,19 @@
  *
  *   bun test/system/promises/golden_machine.ts RELEASE OUT      as for golden.ts
  */
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { mustRun } from "../../support/programs/process.ts";
-import { until } from "../../support/programs/until.ts";
 import { FixedService } from "./fixed_service.ts";
 import { pack } from "./golden.ts";
-import { ASSIGNMENTS, MACHINE, TWO_BROKERS, writeRound } from "./machine_contents.ts";
+import { MACHINE, TWO_BROKERS, fillMachine, writeRound } from "./machine_contents.ts";
 
 async function record(release: string, root: string, out: string): Promise<void> {
   const [dir, backups] = [join(root, "machine"), join(root, "backups")];
   const backUp = () => mustRun([process.execPath, join(release, "engine/cli/main.ts"), "backup", dir, backups]);
   await using service = await FixedService.start(release, dir, MACHINE, TWO_BROKERS);
-  await until("the replicas are in place", () => !existsSync(join(dir, "millrace.brokers/spread-pending")));
-  for (const [topic, assignment] of Object.entries(ASSIGNMENTS)) {
-    await service.says(`topics --create --topic ${topic} --replica-assignment ${assignment}`);
-  }
-  await writeRound(service, "first");
-  await service.says("consume --topic split --group readers --from-beginning --max-messages 6");
+  await fillMachine(service, dir);
   await backUp();
   await writeRound(service, "second");
   await backUp();

@@ -1,4 +1,4 @@
-/** A release's machine with two brokers, and its backups. `golden_machine.ts` makes them. */
+/** A release's machines with two brokers, and their backups, from `golden_machine.ts` and `golden_killed_machine.ts`. */
 import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { printed } from "../../support/cli/harness.ts";
@@ -25,8 +25,7 @@ async function expectRecords(service: FixedService, rounds: readonly string[]): 
   }
 }
 
-async function expectServed(dir: string, flags: readonly string[], rounds: readonly string[]): Promise<void> {
-  await printed(["check", "--strict", dir]);
+async function expectOpens(dir: string, flags: readonly string[], rounds: readonly string[]): Promise<void> {
   await using service = await FixedService.start(CURRENT, dir, MACHINE, flags);
   await expectRecords(service, rounds);
   const group = await eventually(() => service.says("groups --describe --group readers"));
@@ -34,6 +33,11 @@ async function expectServed(dir: string, flags: readonly string[], rounds: reado
   await writeRound(service, "later");
   await expectRecords(service, [...rounds, "later"]);
   await service.stop();
+}
+
+async function expectServed(dir: string, flags: readonly string[], rounds: readonly string[]): Promise<void> {
+  await printed(["check", "--strict", dir]);
+  await expectOpens(dir, flags, rounds);
 }
 
 describe.each(RELEASES.slice(5))("a machine of %s with two brokers", (release) => {
@@ -55,6 +59,40 @@ describe.each(RELEASES.slice(5))("a machine of %s with two brokers", (release) =
       const dir = join(backups.root, number);
       expect(await printed(["restore", backups.dir, dir, "--backup", number])).toContain("--brokers 2");
       await expectServed(dir, TWO_BROKERS, rounds);
+    },
+    TIMEOUT_MS,
+  );
+
+  test(
+    "is restored as a single node",
+    async () => {
+      const dir = join(backups.root, "standalone");
+      await printed(["restore", backups.dir, dir, "--standalone"]);
+      await expectServed(dir, [], ["first", "second"]);
+    },
+    TIMEOUT_MS,
+  );
+});
+
+describe.each(RELEASES.slice(6))("a killed machine of %s with two brokers", (release) => {
+  const machine = unpacked(release, "killed_machine");
+  const backups = unpacked(release, "killed_machine_backups");
+
+  test(
+    "recovers every acknowledged record and offset",
+    async () => {
+      await expectOpens(machine.dir, TWO_BROKERS, ["first", "second"]);
+      await printed(["check", "--strict", machine.dir]);
+    },
+    TIMEOUT_MS,
+  );
+
+  test(
+    "is restored from its backup",
+    async () => {
+      const dir = join(backups.root, "restored");
+      expect(await printed(["restore", backups.dir, dir])).toContain("--brokers 2");
+      await expectServed(dir, TWO_BROKERS, ["first", "second"]);
     },
     TIMEOUT_MS,
   );

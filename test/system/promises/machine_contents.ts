@@ -1,4 +1,7 @@
 /** What the golden machine with two brokers holds. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { until } from "../../support/programs/until.ts";
 import type { FixedService } from "./fixed_service.ts";
 
 /** Only machine.test.ts may use this host. */
@@ -18,4 +21,14 @@ export async function writeRound(service: FixedService, round: string): Promise<
       await service.says(`produce --topic ${topic} --partition ${partition}`, lines);
     }
   }
+}
+
+/** Creates the topics on a new machine in `dir`, writes the round "first", and commits a group's offsets. */
+export async function fillMachine(service: FixedService, dir: string): Promise<void> {
+  await until("the replicas are in place", () => !existsSync(join(dir, "millrace.brokers/spread-pending")));
+  for (const [topic, assignment] of Object.entries(ASSIGNMENTS)) {
+    await service.says(`topics --create --topic ${topic} --replica-assignment ${assignment}`);
+  }
+  await writeRound(service, "first");
+  await service.says("consume --topic split --group readers --from-beginning --max-messages 6");
 }
