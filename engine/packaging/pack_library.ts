@@ -18,7 +18,7 @@ const CONTENTS: readonly string[] = [
   "engine/embed/**/{bun,bun_bundle}.ts",
   "native/*.{c,h}",
   "prebuilt/*",
-  "{LICENSE,README.md}",
+  "{LICENSE,README.md,CHANGELOG.md}",
 ];
 /** It would add 6 MiB, and a database does not need it. */
 const LATER_BYTECODE = join("prebuilt", `${LATER_FILE}.jsc`);

@@ -13,6 +13,7 @@ function filesUnder(folder: string): string[] {
 
 const PAGES = [
   "README.md",
+  "CHANGELOG.md",
   "CONTRIBUTING.md",
   "SECURITY.md",
   "bench/README.md",
