@@ -1,5 +1,5 @@
 /** The runner: `bun bench/run.ts SUITE [ARGUMENT...]`. Each suite is a program in suites/ that reads its own arguments. */
-import { join, relative } from "node:path";
+import { join } from "node:path";
 
 const SUITES: Readonly<Record<string, string>> = {
   release: "everything that the manual shows: raw data, tables and charts",
@@ -27,12 +27,7 @@ const SUITES: Readonly<Record<string, string>> = {
   generator: "the limits of the load generator of millrace bench",
 };
 
-/** Any other file that imports this one has the name of its suite. */
-const ALIASES: Readonly<Record<string, string>> = { "load/run": "load", "load/generator_ceiling": "generator" };
-
-const started = relative(import.meta.dir, Bun.main).replace(/\.ts$/, "");
-const words = process.argv.slice(2);
-const name = started === "run" ? words.shift() : (ALIASES[started] ?? started.replaceAll("_", "-"));
+const [name, ...words] = process.argv.slice(2);
 
 if (name === undefined || !Object.hasOwn(SUITES, name)) {
   const isHelp = name === undefined || name === "--help" || name === "--list";

@@ -1,4 +1,4 @@
-/** One step of bench/database.ts: `child.mjs millrace|sqlite STEP DIR`. */
+/** One step of the database suite: `child.mjs millrace|sqlite STEP DIR`. */
 import { execFileSync } from "node:child_process";
 import { writeSync } from "node:fs";
 import { SCALING, cpuMicrosOf } from "./scaling.ts";

@@ -1,4 +1,4 @@
-/** A whole program for bench/database.ts: `first_get.mjs millrace|sqlite DIR`. It prints its age at the first value. */
+/** A whole program for the database suite: `first_get.mjs millrace|sqlite DIR`. It prints its age at the first value. */
 export {};
 
 const [side, dir] = process.argv.slice(2) as [string, string];

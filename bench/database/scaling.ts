@@ -1,4 +1,4 @@
-/** The steps of bench/database.ts that compare Millrace with itself at two sizes, or measure its memory and disk use. */
+/** The steps of the database suite that compare Millrace with itself at two sizes, or measure its memory and disk use. */
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";

@@ -6,23 +6,19 @@ import { PLAN } from "../../bench/release/plan.ts";
 import { ROOT } from "../../bench/release/results.ts";
 import { run } from "../support/programs/process.ts";
 
-const bench = (file: string, ...words: string[]) => run([process.execPath, join(ROOT, "bench", file), ...words]);
+const bench = (...words: string[]) => run([process.execPath, join(ROOT, "bench/run.ts"), ...words]);
 
 test("lists each program in suites/, among them all that a release runs", async () => {
-  const listed = (await bench("run.ts")).stdout.match(/(?<=^ {2})\S+/gm)!;
+  const listed = (await bench()).stdout.match(/(?<=^ {2})\S+/gm)!;
   const programs = readdirSync(join(ROOT, "bench/suites")).map((name) => name.slice(0, -3).replaceAll("_", "-"));
   expect(listed.toSorted()).toEqual(programs.toSorted());
   expect(listed).toEqual(expect.arrayContaining(PLAN.map(({ command }) => command[0])));
 });
 
-test.each([
-  ["zones.ts", "zones"],
-  ["release.ts", "release"],
-  ["load/run.ts", "load"],
-])("%s is the suite %s", async (alias, suite) => {
-  const [old, named] = [await bench(alias, "--help"), await bench("run.ts", suite, "--help")];
-  expect([old.code, old.stdout]).toEqual([0, named.stdout]);
-  expect(named.stdout).toStartWith(`bun bench/run.ts ${suite} `);
+test.each(["zones", "release", "load"])("passes --help to the suite %s", async (suite) => {
+  const { code, stdout } = await bench(suite, "--help");
+  expect(code).toBe(0);
+  expect(stdout).toStartWith(`bun bench/run.ts ${suite} `);
 });
 
 test.each([
@@ -31,7 +27,7 @@ test.each([
   [["release", "--quick"], "say where to write with --to DIR"],
   [["release", "--fast"], "--fast"],
 ])("refuses %j", async (words, reason) => {
-  const { code, stderr } = await bench("run.ts", ...words);
+  const { code, stderr } = await bench(...words);
   expect(code).toBe(2);
   expect(stderr).toContain(reason);
 });

@@ -81,7 +81,7 @@ export async function connectLoad(
 
 /**
  * Asks again so many times when nothing is there, before it is left to Bun's loop: what Bun reads, up to half
- * a MiB at a time, is copied twice, into new memory (bench/load/generator_ceiling.ts).
+ * a MiB at a time, is copied twice, into new memory (bench/suites/generator.ts).
  */
 const EMPTY_READS_MAX = 200;
 

@@ -4,7 +4,6 @@ import type { FindQuorum, QuorumApi, ServedQuorum } from "../../cluster/raft/vot
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { describeError } from "../../core/model/errors.ts";
 import { apiVersionsRequest, apiVersionsResponse } from "../../core/wire/api/18_api_versions.ts";
-import { describeClusterRequest, describeClusterResponse } from "../../core/wire/api/60_describe_cluster.ts";
 import { findApi, isSupported, requestHeaderVersion, responseHeaderVersion } from "../../core/wire/apis.ts";
 import { decode, decodeFrom, encodeInto } from "../../core/wire/codec.ts";
 import { checkExpectedNode } from "../../core/wire/expected_node.ts";
@@ -32,13 +31,6 @@ const LIMITS = { requestBytesMax: REQUEST_BYTES_MAX, connectionsMax: 0, connecti
 const IDLE_MS_MAX = 600_000;
 const STOP_RESPONSES_MS_MAX = 1_000;
 
-/** A server of release 651d1347 sends this request, and leaks a connection each second until it gets a response. */
-const DESCRIBE_CLUSTER: QuorumApi = {
-  request: describeClusterRequest,
-  response: describeClusterResponse,
-  respond: () => ({ errorCode: ErrorCode.MISMATCHED_ENDPOINT_TYPE, clusterId: "", brokers: [] }),
-};
-
 function apisOf(self: NodeIdentity): readonly QuorumApi[] {
   const apiVersions: QuorumApi = {
     request: apiVersionsRequest,
@@ -53,7 +45,7 @@ function apisOf(self: NodeIdentity): readonly QuorumApi[] {
       return { errorCode, apiKeys };
     },
   };
-  const apis: readonly QuorumApi[] = [FORWARDED_WRITE_API, apiVersions, DESCRIBE_CLUSTER, ...RAFT_APIS];
+  const apis: readonly QuorumApi[] = [FORWARDED_WRITE_API, apiVersions, ...RAFT_APIS];
   return apis;
 }
 

@@ -5,6 +5,9 @@ import { hasProgram, mustRun } from "./process.ts";
 
 const ROOT = join(import.meta.dir, "../../..");
 
+/** The release from which a rolling upgrade is promised. */
+export const PREVIOUS_RELEASE = "cb869cc3";
+
 export function hasRelease(commit: string): boolean {
   return hasProgram("git") && Bun.spawnSync(["git", "-C", ROOT, "cat-file", "-e", commit]).success;
 }

@@ -25,12 +25,10 @@ import { TIMEOUT_MS } from "../../support/node/machines.ts";
 import type { Machine } from "../../support/node/machines.ts";
 import { eventually } from "../../support/node/nodes.ts";
 import { brokerFlags, services } from "../../support/node/services.ts";
-import { Program, run } from "../../support/programs/process.ts";
-import { hasRelease, unpackRelease } from "../../support/programs/release.ts";
+import { Program } from "../../support/programs/process.ts";
 import { adminAt, producerAt } from "../../support/testing/clients.ts";
 
 const [machine, path] = [services(), newPaths()];
-const RELEASE = "95c8e38c";
 const NEWEST = { backup: null, timeMs: null, offsets: new Map(), isStandalone: false };
 afterEach(() => Program.killAll());
 
@@ -310,22 +308,6 @@ test(
     rmSync(`${disk}/precious`);
     await command("restore", backups, dir);
     expect(readdirSync(disk)).toContain("t-1");
-  },
-  TIMEOUT_MS,
-);
-
-test.skipIf(!hasRelease(RELEASE))(
-  "an older release refuses a machine's backup",
-  async () => {
-    const [{ backups }, dir] = [await stoppedMachine(), path()];
-    const { code, stderr } = await run([
-      process.execPath,
-      await unpackRelease(RELEASE, path()),
-      "restore",
-      backups,
-      dir,
-    ]);
-    expect([code, stderr, existsSync(dir)]).toEqual([1, expect.stringContaining("written by a later release"), false]);
   },
   TIMEOUT_MS,
 );

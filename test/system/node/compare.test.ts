@@ -13,12 +13,11 @@ import { Nodes, eventually } from "../../support/node/nodes.ts";
 import { Writer } from "../../support/node/writer.ts";
 import { TieredTopic, linesOf } from "../../support/objects/tiered_topic.ts";
 import { Program } from "../../support/programs/process.ts";
-import { hasRelease, unpackRelease } from "../../support/programs/release.ts";
+import { PREVIOUS_RELEASE, hasRelease, unpackRelease } from "../../support/programs/release.ts";
 
-const WITHOUT_DIGESTS = "ca4ec91c";
 const remote = mkdtempSync(join(tmpdir(), "millrace-compare-"));
 const FLAGS = ["--remote", remote];
-// Long timeouts, so that a busy machine does not take a replica out of the comparison. Node 4 is for the earlier release.
+// Long timeouts, so that a busy machine does not take a replica out of the comparison. Node 4 is for the previous release.
 const nodes = new Nodes(["broker,controller", "broker", "broker", "broker"], {
   "broker.session.timeout.ms": "30000",
   "replica.lag.time.max.ms": "30000",
@@ -134,15 +133,15 @@ test("a leader with other records is found, and two reassignments repair it", as
   expect(readFileSync(join(nodes.node(3).dir, "orders-0/00000000000000000000.log"), "latin1")).toContain("right");
 });
 
-test.skipIf(!hasRelease(WITHOUT_DIGESTS))("a broker of an earlier release is not compared", async () => {
-  const main = await unpackRelease(WITHOUT_DIGESTS, join(nodes.root, "release"));
+test.skipIf(!hasRelease(PREVIOUS_RELEASE))("a broker of the previous release is compared", async () => {
+  const main = await unpackRelease(PREVIOUS_RELEASE, join(nodes.root, "release"));
   const old = Program.start([process.execPath, main, "serve", "--config", nodes.node(4).config, ...FLAGS]);
   try {
     await old.waitFor(/^millrace ready/m, 120_000);
     await printed(["topics", ...at, "--create", "--topic", "mixed", "--replica-assignment", "1:2:4"]);
-    const { code, out } = await compare("--topic", "mixed");
-    expect(out).toContain("not compared: mixed-0 on broker 4: the broker closed the connection");
-    expect(code).toBe(1);
+    await printed(["produce", ...at, "--topic", "mixed"], "a\nb\n");
+    await untilInSync("mixed");
+    expect(await expectEqual("mixed")).toEqual({ from: 0, to: 2 });
   } finally {
     await old.kill();
   }

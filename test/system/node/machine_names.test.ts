@@ -2,10 +2,9 @@
 import { expect, test } from "bun:test";
 import { TIMEOUT_MS, killAll } from "../../support/node/machines.ts";
 import { brokerFlags, services } from "../../support/node/services.ts";
-import { hasRelease, unpackRelease } from "../../support/programs/release.ts";
+import { PREVIOUS_RELEASE, hasRelease, unpackRelease } from "../../support/programs/release.ts";
 
 const machine = services();
-const RELEASE = "95c8e38c";
 
 test(
   "the controller and the commands place replicas by machine.name",
@@ -49,11 +48,11 @@ test(
   TIMEOUT_MS,
 );
 
-test.skipIf(!hasRelease(RELEASE))(
-  "an older release's controller stores the machine of a broker",
+test.skipIf(!hasRelease(PREVIOUS_RELEASE))(
+  "the previous release's controller stores the machine of a broker",
   async () => {
     const [old, node] = [machine(), machine()];
-    old.command = [process.execPath, await unpackRelease(RELEASE, machine().dir)];
+    old.command = [process.execPath, await unpackRelease(PREVIOUS_RELEASE, machine().dir)];
     await old.start();
     await node.start(...old.join, ...brokerFlags(2), "--set", "machine.name=b");
     await node.until("cluster", /^2 +\S+ +b +in service.*\n3 +\S+ +b +in service/m);

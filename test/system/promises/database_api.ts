@@ -1,6 +1,5 @@
 /**
- * A program that uses the whole `openDatabase` API of release ca4ec91c: each method, option and field.
- * It must keep compiling and running as it is. Never edit it; a later release gets a program of its own.
+ * A program that uses the core of the `openDatabase` API: each method, option and field.
  *
  *   bun test/system/promises/database_api.ts DIR
  */

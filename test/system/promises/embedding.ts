@@ -1,6 +1,5 @@
 /**
- * A program that uses all of what `millrace` exported at commit b466281: each function, option, method and field.
- * It must go on to compile and to run as it stands, so nothing in it is ever changed, only added in a file of its own.
+ * A program that uses `openLog` and `startBroker`: each option, method and field.
  *
  *   bun test/system/promises/embedding.ts DIR
  */

@@ -1,6 +1,5 @@
 /**
- * A program that uses what release 95c8e38c added to the API: `keys`, `reset`, `readOnly`, and conflicts of positions.
- * It must keep compiling and running as it is. Never edit it; a later release gets a program of its own.
+ * A program that uses `keys`, `reset`, `readOnly`, and conflicts of positions.
  *
  *   bun test/system/promises/keys_api.ts DIR
  */

@@ -1,7 +1,5 @@
 /**
- * A program that uses what release 6b3b8b87 added to the API: `entries`, `check`, `takeOver`, and the functions that
- * check, recover and restore a database.
- * It must keep compiling and running as it is. Never edit it; a later release gets a program of its own.
+ * A program that uses `entries`, `check`, `takeOver`, and the functions that check, recover and restore a database.
  *
  *   bun test/system/promises/maintenance_api.ts DIR
  */

@@ -1,6 +1,6 @@
 /**
- * The API on Node.js at commit 651d1347: both module systems, and all that the programs of earlier releases use. It
- * expects those beside it as JavaScript, in a project that has installed the package. Nothing in it is ever changed.
+ * The API on Node.js, in both module systems. It expects embedding.ts and test_kit.ts beside it as JavaScript, in a
+ * project that has installed the package.
  *
  *   node nodejs.mjs DIR
  */

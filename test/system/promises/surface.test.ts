@@ -1,7 +1,7 @@
 /**
- * Every later release accepts whatever a release accepted. `surface.ts` generated the lists in test/support/golden
- * from the release itself, and they are never updated. They contain one correction: b466281 reported 26 properties
- * as honoured, although they had no effect in that release.
+ * The flags, properties, configs, API versions, routes and metrics of 0.3.0 are still accepted. `surface.ts` generated
+ * the lists in test/support/golden from the release itself. Remove an entry only if the user docs do not show it, or
+ * if the changelog has the upgrade step.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
@@ -18,7 +18,7 @@ import type { ApiVersions, FlagUse, PropertyUse, Surface } from "./surface.ts";
 import { RELEASES, goldenOf } from "./unpacked.ts";
 
 const ROOT = join(import.meta.dir, "../../..");
-const SURFACES = RELEASES.map(
+const SURFACES = RELEASES.slice(5).map(
   (release) => [release, JSON.parse(readFileSync(goldenOf(release, "surface.json"), "utf8")) as Surface] as const,
 );
 const commands = await commandsOf(ROOT);

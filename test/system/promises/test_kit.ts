@@ -1,6 +1,5 @@
 /**
- * A program that uses what `millrace` and `millrace/testing` exported at commit 4e6a637 and not before. As for
- * embedding.ts, nothing in it is ever changed.
+ * A program that uses `millrace/testing`, and the parts of `millrace` that embedding.ts leaves out.
  *
  *   bun test/system/promises/test_kit.ts DIR
  */

@@ -1,17 +1,13 @@
-/** Communication within an ensemble: TLS, the APIs of the peer port, and servers of an earlier release. */
+/** Communication within an ensemble: TLS, the APIs of the peer port, and servers of the previous release. */
 import { expect, test } from "bun:test";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { Client } from "../../../engine/cluster/client/client.ts";
 import { readClientSecurity } from "../../../engine/cluster/client/client_security.ts";
-import { CLEAN_SHUTDOWN_FILE } from "../../../engine/storage/directory/clean_shutdown.ts";
 import { certificatePath } from "../../support/certificates.ts";
-import { hasRelease, unpackRelease } from "../../support/programs/release.ts";
-import { until } from "../../support/programs/until.ts";
+import { PREVIOUS_RELEASE, hasRelease, unpackRelease } from "../../support/programs/release.ts";
 import { ZooClient } from "../../support/zookeeper/client.ts";
 import { Ensemble } from "../../support/zookeeper/ensemble.ts";
-
-const RELEASE = "651d1347";
 
 test("with sslQuorum, the peer port admits only trusted certificates, and serves only Raft", async () => {
   const stores = {
@@ -32,15 +28,15 @@ test("with sslQuorum, the peer port admits only trusted certificates, and serves
   const tls = { "security.protocol": "SSL", "ssl.truststore.location": certificatePath("authority") };
   const withKey = (name: string) => ({ ...tls, "ssl.keystore.location": certificatePath(name) });
   expect(await Promise.all([{}, tls, withKey("stranger")].map(servedTo))).toEqual([null, null, null]);
-  expect(await servedTo(withKey("renewed"))).toEqual([0, 1, 18, 52, 53, 54, 59, 60, 82]);
+  expect(await servedTo(withKey("renewed"))).toEqual([0, 1, 18, 52, 53, 54, 59, 82]);
   expect(existsSync(join(ensemble.dir(0), "millrace/__cluster_metadata-0"))).toBe(false);
 });
 
-test.skipIf(!hasRelease(RELEASE))(
-  `an ensemble of ${RELEASE} upgrades one server at a time, and one goes back`,
+test.skipIf(!hasRelease(PREVIOUS_RELEASE))(
+  `an ensemble of ${PREVIOUS_RELEASE} upgrades one server at a time, and one goes back`,
   async () => {
     await using ensemble = new Ensemble("millrace", 3);
-    const [now, before] = [ensemble.entry, await unpackRelease(RELEASE, join(ensemble.root, "release"))];
+    const [now, before] = [ensemble.entry, await unpackRelease(PREVIOUS_RELEASE, join(ensemble.root, "release"))];
     ensemble.entry = before;
     await ensemble.start();
     const names = ["zookeeper"];
@@ -50,14 +46,6 @@ test.skipIf(!hasRelease(RELEASE))(
       expect((await client.create(`/${names.at(-1)}`, "x".repeat(3_000))).error).toBe(0);
       expect((await client.children("/")).toSorted()).toEqual(names.toSorted());
     };
-    const stop = async (at: number) => {
-      const program = ensemble.programs[at]!;
-      if (!program.command.includes(before)) return expect(await program.stop()).toBe(0);
-      // That release's process can linger after its shutdown.
-      program.signal("SIGTERM");
-      await until("a clean shutdown", () => existsSync(join(ensemble.dir(at), "millrace", CLEAN_SHUTDOWN_FILE)));
-      await program.kill();
-    };
     for (const [at, entry] of [
       [0, now],
       [1, now],
@@ -66,7 +54,7 @@ test.skipIf(!hasRelease(RELEASE))(
       [1, now],
       [0, now],
     ] as const) {
-      await stop(at);
+      expect(await ensemble.programs[at]!.stop()).toBe(0);
       for (const other of await ensemble.byRole()) await writeAt(other);
       ensemble.entry = entry;
       await ensemble.start(at);

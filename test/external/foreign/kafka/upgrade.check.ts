@@ -1,6 +1,6 @@
 /**
- * Upgrades from earlier releases in this repository's history while Kafka's producer and consumer run. The clients must
- * see no error and lose no record.
+ * Upgrades from the previous release while Kafka's producer and consumer run. The clients must see no error and lose no
+ * record.
  */
 import { afterEach, describe, expect, test } from "bun:test";
 import { dirname } from "node:path";
@@ -11,7 +11,7 @@ import { machines } from "../../../support/node/machines.ts";
 import type { Machine } from "../../../support/node/machines.ts";
 import { MAIN, problemsIn } from "../../../support/programs/millrace.ts";
 import { Program, freePort } from "../../../support/programs/process.ts";
-import { hasRelease, unpackRelease } from "../../../support/programs/release.ts";
+import { PREVIOUS_RELEASE, hasRelease, unpackRelease } from "../../../support/programs/release.ts";
 import { SteadyLoad } from "../../../support/programs/steady_load.ts";
 import { eventually } from "../../../support/node/nodes.ts";
 import { scrape } from "../../../support/scrape.ts";
@@ -19,19 +19,16 @@ import { whyNoKafka } from "../../../support/kafka/kafka.ts";
 
 const TIMEOUT_MS = 900_000;
 const PROBES = 50;
-/** The first release, which has no cluster support, one whose followers only fetch, and the first with streams. */
-const [FIRST, BEFORE, STREAMING] = ["b466281", "60d37ca", "95c8e38c"];
-const WHY_NOT =
-  whyNoKafka() ?? ([FIRST, BEFORE, STREAMING].every(hasRelease) ? null : "this clone lacks the earlier releases");
+const WHY_NOT = whyNoKafka() ?? (hasRelease(PREVIOUS_RELEASE) ? null : "this clone lacks the previous release");
 if (WHY_NOT !== null) console.error(`skipped: upgrades under load: ${WHY_NOT}`);
 
 const NOW = [process.execPath, MAIN];
 const machine = machines();
 afterEach(() => Program.killAll());
 
-/** Unpacks a release and returns the command that runs it. */
-async function release(commit: string): Promise<string[]> {
-  return [process.execPath, await unpackRelease(commit, machine().dir)];
+/** Unpacks the previous release and returns the command that runs it. */
+async function previousRelease(): Promise<string[]> {
+  return [process.execPath, await unpackRelease(PREVIOUS_RELEASE, machine().dir)];
 }
 
 async function loadOn(node: Machine): Promise<SteadyLoad> {
@@ -85,41 +82,12 @@ async function untilStreaming(node: Machine, healthPort: number, partition: numb
 
 describe.skipIf(WHY_NOT !== null)("under load", () => {
   test(
-    "a cluster of the release before is upgraded node by node, restarted, and one node goes back",
-    async () => {
-      const nodes = [machine(), machine(), machine()] as const;
-      const [first] = nodes;
-      const before = await release(BEFORE);
-      const start = (node: Machine, command: string[]) => {
-        node.command = command;
-        return node.start("--controller-port", String(node.port + 1), ...(node === first ? [] : first.join));
-      };
-      for (const node of nodes) await start(node, before);
-      await first.says(
-        "topics --create --topic orders --partitions 3 --replication-factor 3 --config min.insync.replicas=2",
-      );
-      await first.untilWell();
-      const load = await loadOn(first);
-      for (const [node, command] of [
-        ...[...nodes, ...nodes].map((each) => [each, NOW] as const),
-        [nodes[1], before] as const,
-      ]) {
-        expect(await node.program!.stop()).toBe(0);
-        await start(node, command);
-        await Promise.all([node.untilWell(), load.goesOn()]);
-      }
-      await expectEachOnce(load, first);
-    },
-    TIMEOUT_MS,
-  );
-
-  test(
-    `a cluster of ${STREAMING} is upgraded and rolled back node by node, with streams between the versions`,
+    `a cluster of ${PREVIOUS_RELEASE} is upgraded and rolled back node by node, with streams between the versions`,
     async () => {
       const nodes = [machine(), machine(), machine()] as const;
       const [first] = nodes;
       const healthPorts = nodes.map(() => freePort());
-      const old = await release(STREAMING);
+      const old = await previousRelease();
       const start = (node: Machine, command: string[]) => {
         node.command = command;
         const health = ["--health-port", String(healthPorts[nodes.indexOf(node)])];
@@ -153,10 +121,10 @@ describe.skipIf(WHY_NOT !== null)("under load", () => {
   );
 
   test(
-    "a directory of the first release grows to three nodes, which go on without it",
+    "a directory of the previous release grows to three nodes, which go on without it",
     async () => {
       const [first, second, third] = [machine(), machine(), machine()];
-      first.command = await release(FIRST);
+      first.command = await previousRelease();
       await first.start();
       await first.says("topics --create --topic orders --partitions 3");
       const load = await loadOn(first);

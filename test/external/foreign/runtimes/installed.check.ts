@@ -75,7 +75,7 @@ test("Bun loads the library and the test kit from one bundle", async () => {
   expect(stdout).not.toContain("engine/storage/");
 });
 
-test.each([NODE_22, NODE_24])("a program written for 651d1347 runs on $name", async (runtime) => {
+test.each([NODE_22, NODE_24])("the log and the test kit run on $name", async (runtime) => {
   const [promises, outdir] = [join(ROOT, "test/system/promises"), join(cwd, "promises")];
   await Bun.build({
     entrypoints: ["embedding.ts", "test_kit.ts"].map((name) => join(promises, name)),
@@ -89,7 +89,7 @@ test.each([NODE_22, NODE_24])("a program written for 651d1347 runs on $name", as
   expect((await program(runtime, ["promises/nodejs.mjs", newDir()])).stdout).toBe("all as it was\n".repeat(2));
 });
 
-test.each([NODE_22, NODE_24])("programs written for ca4ec91c and later run on $name", async (runtime) => {
+test.each([NODE_22, NODE_24])("the database programs run on $name", async (runtime) => {
   for (const name of ["database_api", "keys_api", "maintenance_api"]) {
     await Bun.build({
       entrypoints: [join(ROOT, `test/system/promises/${name}.ts`)],

@@ -5,19 +5,14 @@ import { MachineFiles } from "../../../../engine/cli/serve/machine/machine_files
 import { TIMEOUT_MS, killAll } from "../../../support/node/machines.ts";
 import { eventually } from "../../../support/node/nodes.ts";
 import { Writers, services } from "../../../support/node/services.ts";
-import { run } from "../../../support/programs/process.ts";
-import { hasRelease, unpackRelease } from "../../../support/programs/release.ts";
 import { commandIn, fails, flagsIn, succeeds } from "../../../support/remedies/advice.ts";
 
 const service = services();
-const RELEASE = "95c8e38c";
 
-test.skipIf(!hasRelease(RELEASE))(
-  "from 1 to 3 to 1 under load; an older release refuses the directory only in between",
+test(
+  "from 1 to 3 to 1 under load; a start without --brokers is refused only in between",
   async () => {
     const node = service();
-    const [current, older] = [node.command, [process.execPath, await unpackRelease(RELEASE, `${node.dir}-older`)]];
-    node.command = older;
     await node.start("--create-topics", "events:6:1");
     const writers = new Writers([node], "events", 6);
     await writers.goOn();
@@ -27,14 +22,11 @@ test.skipIf(!hasRelease(RELEASE))(
     const offsets = await committed();
     await node.program!.stop();
 
-    node.command = current;
     await node.serve(3);
     await node.untilSettled(3);
     expect((await node.placement("events")).flat().sort()).toEqual([1, 1, 2, 2, 3, 3]);
     await writers.goOn();
     await node.program!.stop();
-    const refused = await run([...older, "serve", "--dir", node.dir, "--port", String(node.port)]);
-    expect(refused).toMatchObject({ code: 1, stdout: "", stderr: expect.stringContaining("millrace.brokers") });
     const refusal = await node.refusal();
     expect(refusal).toContain("has the data of 3 brokers: add --brokers 3");
 
@@ -46,7 +38,6 @@ test.skipIf(!hasRelease(RELEASE))(
     await writers.goOn();
     expect(await node.program!.stop()).toBe(0);
 
-    node.command = older;
     await node.start();
     await writers.goOn();
     expect(await writers.lost()).toEqual([]);

@@ -4,19 +4,18 @@ import { TIMEOUT_MS } from "../../../support/node/machines.ts";
 import { eventually } from "../../../support/node/nodes.ts";
 import { Writers, services } from "../../../support/node/services.ts";
 import type { Service } from "../../../support/node/services.ts";
-import { hasRelease, unpackRelease } from "../../../support/programs/release.ts";
+import { PREVIOUS_RELEASE, hasRelease, unpackRelease } from "../../../support/programs/release.ts";
 
 const service = services();
-const RELEASE = "95c8e38c";
 const PARTITIONS = 6;
 
-test.skipIf(!hasRelease(RELEASE))(
+test.skipIf(!hasRelease(PREVIOUS_RELEASE))(
   "a rolling upgrade to two brokers, kills, a lost disk and the way back to one lose nothing",
   async () => {
     const all = [service(), service(), service()] as const;
     const [a, b, c] = all;
     const current = a.command;
-    const older = [process.execPath, await unpackRelease(RELEASE, `${a.dir}-older`)];
+    const older = [process.execPath, await unpackRelease(PREVIOUS_RELEASE, `${a.dir}-older`)];
     const named = (node: Service) => ["--set", `machine.name=${"abc"[all.indexOf(node)]}`];
     const untilStrict = (node: Service) =>
       eventually(

@@ -1,2 +1,0 @@
-// An alias of `bun bench/run.ts container`.
-import "./run.ts";

@@ -1,2 +1,0 @@
-// An alias of `bun bench/run.ts database`.
-import "./run.ts";

@@ -1,2 +1,0 @@
-// An alias of `bun bench/run.ts follower-memory`.
-import "./run.ts";
