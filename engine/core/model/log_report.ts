@@ -18,7 +18,7 @@ export interface LogReport {
 
 /** What the controller knows about the logs of one leaderless partition. */
 export interface ReplicaLogs {
-  /** By broker. Apache Kafka's brokers and earlier releases send no reports. */
+  /** By broker. Apache Kafka's brokers send no reports. */
   readonly reports: ReadonlyMap<number, LogReport>;
   /** A running broker has not reported yet, or is about to come into service. */
   readonly isIncomplete: boolean;

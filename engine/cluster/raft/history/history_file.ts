@@ -32,7 +32,7 @@ export function encodeHistory(history: History): Uint8Array {
   return encode(raftHistoryMessage, 0, history);
 }
 
-/** Null: the peer is Apache Kafka or an earlier release, and sends none. Throws WireError. */
+/** Null: the peer is Apache Kafka, and sends none. Throws WireError. */
 export function decodeHistory(bytes: Uint8Array | null): History | null {
   return bytes === null ? null : decode(raftHistoryMessage, 0, bytes);
 }

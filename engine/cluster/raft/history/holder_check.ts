@@ -227,7 +227,7 @@ export class HolderCheck {
   }
 }
 
-/** Apache Kafka and earlier releases do not describe themselves. */
+/** Apache Kafka does not describe itself. */
 function holderIn(response: FetchResponse | null): Holder | null {
   return response?.holder == null ? null : decode(raftHolderMessage, 0, response.holder);
 }
