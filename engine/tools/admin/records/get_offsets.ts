@@ -6,7 +6,7 @@ import type { Command, Flags, Terminal } from "../../shell/command.ts";
 import { CONNECTION_FLAGS, withCluster } from "../../shell/connection_flags.ts";
 import { TIME_FORMS, TIME_HELP, timestampIn, typedTime } from "../../shell/time_flag.ts";
 import type { TypedTime } from "../../shell/time_flag.ts";
-import { allTopics, wholeName } from "../topics/topic_names.ts";
+import { allTopics, namesOrPattern } from "../topics/topic_names.ts";
 import type { ListedTopic } from "../topics/topic_names.ts";
 
 /** Words for the special timestamps of ListOffsets. */
@@ -32,7 +32,7 @@ export const getOffsetsCommand: Command = {
   positionals: "",
   flags: {
     ...CONNECTION_FLAGS,
-    topic: { kind: "text", value: "NAME", help: "regular expression matching the whole name (default: all)" },
+    topic: { kind: "text", value: "NAME", help: "topic name, or a regex for the whole name (default: all)" },
     partitions: { kind: "text", value: "N,N", help: "only these partitions" },
     "topic-partitions": {
       kind: "text",
@@ -112,7 +112,7 @@ function filterOf(flags: Flags): Wanted {
     const all = list.split(",").map(topicPartitionFilter);
     return (topic, partition) => all.some((one) => one(topic, partition));
   }
-  const pattern = wholeName("--topic", flags.text("topic") ?? ".*");
+  const pattern = namesOrPattern("--topic", flags.text("topic") ?? ".*");
   const only = flags
     .text("partitions")
     ?.split(",")
@@ -125,7 +125,7 @@ function filterOf(flags: Flags): Wanted {
 function topicPartitionFilter(text: string): Wanted {
   const match = /^(.*?)(?::(\d*)(-?)(\d*))?$/.exec(text.trim())!;
   const [, name = "", from = "", dash = "", until = ""] = match;
-  const pattern = wholeName("--topic-partitions", name === "" ? ".*" : name);
+  const pattern = namesOrPattern("--topic-partitions", name === "" ? ".*" : name);
   const first = from === "" ? 0 : partitionNumber("--topic-partitions", from);
   let end = Number.POSITIVE_INFINITY;
   if (until !== "") end = partitionNumber("--topic-partitions", until);

@@ -23,6 +23,11 @@ export async function allTopics(cluster: Cluster): Promise<ListedTopic[]> {
   return topics.sort((one, other) => (one.name < other.name ? -1 : 1));
 }
 
+/** Text that is only topic names, separated by "|", matches exactly those. Other text is a regular expression. */
+export function namesOrPattern(flag: string, text: string): RegExp {
+  return wholeName(flag, /^[\w.|-]+$/.test(text) ? text.replaceAll(".", "\\.") : text);
+}
+
 /** Topics whose whole name matches; dots stand for any character, as in Kafka's tools. */
 export function wholeName(flag: string, pattern: string): RegExp {
   try {

@@ -16,6 +16,7 @@ import { parseReplicaAssignment } from "../replicas/replica_assignment.ts";
 import { changeFactor } from "../replicas/replication_factor.ts";
 import { DESCRIPTION_FLAGS, describeTopics } from "./topic_description.ts";
 import type { DescribedTopic } from "./topic_description.ts";
+import { namesOrPattern } from "./topic_names.ts";
 
 const REQUEST_TIMEOUT_MS = 30_000;
 
@@ -38,7 +39,7 @@ export const topicsCommand: Command = {
     topic: {
       kind: "text",
       value: "NAME",
-      help: "topic name; for --list, --describe and --delete, a regex matching the whole name",
+      help: "topic name; except with --create, also a regex for the whole name, such as 'logs-.*'",
     },
     partitions: { kind: "text", value: "N", help: "number of partitions (default: the broker's)" },
     "replication-factor": {
@@ -121,18 +122,13 @@ async function allTopics(cluster: Cluster): Promise<DescribedTopic[]> {
 }
 
 async function matchingTopics(cluster: Cluster, flags: Flags): Promise<DescribedTopic[]> {
-  const pattern = topicPattern(flags.text("topic"));
+  const pattern = topicPattern(flags);
   return (await allTopics(cluster)).filter(({ isInternal, name }) =>
     pattern.test(name) && !(isInternal && flags.switch("exclude-internal")));
 }
 
-/** Names may hold dots, which a pattern reads as "any character": as kafka-topics does. */
-function topicPattern(text: string | undefined): RegExp {
-  try {
-    return new RegExp(`^(?:${text ?? ".*"})$`);
-  } catch {
-    throw new UsageError(`--topic ${text}: not a regular expression`);
-  }
+function topicPattern(flags: Flags): RegExp {
+  return namesOrPattern("--topic", flags.text("topic") ?? ".*");
 }
 
 async function listTopics(cluster: Cluster, flags: Flags, terminal: Terminal): Promise<number> {
@@ -209,7 +205,7 @@ async function alterFactor(
   const others = ["partitions", "replica-assignment"].filter((flag) => flags.has(flag));
   if (others.length > 0) throw new UsageError(`--replication-factor: change --${others[0]} by itself`);
   const all = await allTopics(cluster);
-  const pattern = topicPattern(flags.text("topic"));
+  const pattern = topicPattern(flags);
   const topics = all.filter(({ name }) => pattern.test(name));
   requireSome(topics, flags);
   const partitions = all.flatMap(({ name: topic, partitions: some }) => some.map((each) =>
