@@ -5,6 +5,7 @@ import { REMOTE_METADATA_TOPIC, isInternalTopic } from "../../core/model/topic_n
 import type { ZnodeState } from "../../zookeeper/quorum/znode_state.ts";
 import { ENSEMBLE_ID } from "../../zookeeper/stored_znodes.ts";
 import { endAtBackup, endAtTime } from "./truncation_points.ts";
+import type { SettledPoint } from "./truncation_points.ts";
 import { newestImage } from "./machine_backup.ts";
 import {
   batchChunksOf,
@@ -109,13 +110,15 @@ async function planTopics(tools: Tools, id: number, manifest: Manifest, point: R
     const { timeMs } = manifest;
     return { id, manifest, timeMs, image: newest, newest, logs, transactions: null, keepsMetadata, losses: [] };
   }
+  const earlier = point.timeMs === null ? null : await backupBefore(tools, id, manifest);
   const {
     image,
     logs: saved,
     losses,
   } = point.timeMs === null
     ? { image: newest, logs: partitionLogsOf(manifest), losses: deletedTopicsOf(manifest).map(deletedText) }
-    : await pastOf(tools, { id, manifest, newest }, point.timeMs, point.timeOption);
+    : await pastOf(tools, { id, manifest, newest, earlier }, point.timeMs, point.timeOption);
+  const settledOf = settledPointsOf(earlier === null ? [manifest] : [earlier, manifest]);
   const transactions = await transactionsAt(tools, saved, point.timeMs ?? manifest.timeMs);
   const { isCommitted, timeMs } = transactions;
   const unknown = [...point.offsets.keys()].find((name) => !saved.some((log) => nameOf(log) === name));
@@ -125,10 +128,11 @@ async function planTopics(tools: Tools, id: number, manifest: Manifest, point: R
   const logs = await Array.fromAsync(saved, async (log) => {
     // Keep this log whole: its later records describe remote segments that are not in the backup.
     if (log.topic === REMOTE_METADATA_TOPIC) return { ...log, endOffset: endOfLog(log) };
-    const atTime =
+    const { doubts, endOffset: atTime } =
       point.timeMs === null || isInternalTopic(log.topic)
-        ? await endAtBackup(tools, timeMs < manifest.timeMs ? unsettled(log) : log, timeMs)
-        : await endAtTime(tools, log, timeMs, isCommitted);
+        ? { doubts: [], endOffset: await endAtBackup(tools, timeMs < manifest.timeMs ? unsettled(log) : log, timeMs) }
+        : await endAtTime(tools, log, timeMs, { isCommitted, settled: settledOf(log) });
+    if (!point.offsets.has(nameOf(log))) losses.push(...doubts);
     if (point.timeMs !== null && log.remote !== undefined && atTime <= log.startOffset) {
       losses.push(`${nameOf(log)} keeps all below offset ${atTime}, which is in remote storage`);
     }
@@ -149,6 +153,15 @@ async function planTopics(tools: Tools, id: number, manifest: Manifest, point: R
   return { id, manifest, timeMs, image, newest, logs, transactions, keepsMetadata, losses: [...losses, ...ofCluster] };
 }
 
+function settledPointsOf(manifests: readonly Manifest[]): (log: SavedLog) => SettledPoint[] {
+  const keyOf = ({ partition, topicId }: SavedLog): string => `${topicId} ${partition}`;
+  const backups = manifests.map((manifest) => ({
+    timeMs: manifest.timeMs,
+    offsets: new Map(partitionLogsOf(manifest).map((log) => [keyOf(log), log.settledOffset])),
+  }));
+  return (log) => backups.map(({ offsets, timeMs }) => ({ timeMs, offset: offsets.get(keyOf(log)) ?? 0 }));
+}
+
 function deletedTopicsOf(manifest: Manifest): string[] {
   return [...new Set(brokersOf(manifest).flatMap(({ deletedTopics = [] }) => deletedTopics))];
 }
@@ -164,10 +177,11 @@ async function chooseBackup({ repository }: Tools, timeMs: number | null): Promi
   return ids.at(-1)!;
 }
 
-type Chosen = Pick<RestorePlan, "id" | "manifest" | "newest">;
+type Chosen = Pick<RestorePlan, "id" | "manifest" | "newest"> & { readonly earlier: Manifest | null };
 
 /** Reconstructs the topics at an earlier time. Data deleted since then comes from the previous backup. */
-async function pastOf(tools: Tools, { id, manifest, newest }: Chosen, timeMs: number, timeOption = "--to-time") {
+async function pastOf(tools: Tools, chosen: Chosen, timeMs: number, timeOption = "--to-time") {
+  const { earlier, id, manifest, newest } = chosen;
   const image = await imageAt(tools, manifest.metadata, timeMs);
   if (!image.brokers.has(manifest.nodeId)) {
     throw new UsageError(`${timeOption}: the broker did not exist at ${isoTime(timeMs)}: give a later time`);
@@ -177,7 +191,6 @@ async function pastOf(tools: Tools, { id, manifest, newest }: Chosen, timeMs: nu
   if (timestamp > timeMs) losses.push(`topics, configs and ACLs are those of ${isoTime(timestamp)}`);
   const ofImage = (all: readonly SavedLog[]) => all.filter((log) => isKnown(image, log)).map(unsettled);
   const logs = new Map(ofImage(partitionLogsOf(manifest)).map((log) => [nameOf(log), log]));
-  const earlier = await backupBefore(tools, id, manifest);
   for (const old of ofImage(earlier === null ? [] : partitionLogsOf(earlier))) {
     const log = logs.get(nameOf(old));
     const whole = log === undefined ? old : joined(old, log);
