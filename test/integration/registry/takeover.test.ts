@@ -265,15 +265,38 @@ test("what another registry wrote while the topic was released is read before th
   expect(await rest.get("/schemas/ids/2")).toEqual(byId("theirs", '"long"'));
 });
 
-test("a restore warns that ids can be assigned again, but only if the backup has the registry's topic", async () => {
-  const restored = async (name: string): Promise<string> => {
-    await printed(["backup", join(dir, name), join(dir, `${name}-backups`)]);
-    return printed(["restore", join(dir, `${name}-backups`), join(dir, `${name}-restored`)]);
-  };
-  await (await startBroker({ dir: join(dir, "without"), port: 0 })).close();
-  await (await startBroker({ dir: join(dir, "with"), port: 0, registryPort: 0 })).close();
-  expect(await restored("without")).not.toContain("schema");
-  expect(await restored("with")).toContain("docs/operate/schema-registry.md#ids");
+/** Starts a registry on the named directory, and resolves to the ids that it gives to these Avro types. */
+async function registerIn(name: string, ...types: string[]): Promise<number[]> {
+  await using broker = await startBroker({ dir: join(dir, name), port: 0, registryPort: 0 });
+  const rest = new Rest(broker.registryUrl!);
+  return await Array.fromAsync(types, (type) => rest.register(type, `"${type}"`));
+}
+
+test.each([0, 1])("no restore of a backup with %d schemas assigns an id again", async (count) => {
+  const [backups, saved] = [join(dir, "backups"), ["int"].slice(0, count)];
+  const used = await registerIn("original", ...saved);
+  await printed(["backup", join(dir, "original"), backups]);
+  used.push(...(await registerIn("original", "long")));
+  expect(used).toEqual([1, 2].slice(0, count + 1));
+  for (const name of ["restored", "again"]) {
+    await printed(["restore", backups, join(dir, name)]);
+    const ids = await registerIn(name, "float", "double", ...saved);
+    expect(used).not.toContain(ids[0]);
+    expect(used).not.toContain(ids[1]);
+    expect(ids.slice(1)).toEqual([ids[0]! + 1, ...used.slice(0, count)]);
+    expect(await registerIn(name, "bytes")).toEqual([ids[0]! + 2]);
+    used.push(ids[0]!, ids[0]! + 1, ids[0]! + 2);
+  }
+});
+
+test("a restore to a time before the registry's topic existed is refused", async () => {
+  await (await startBroker({ dir: join(dir, "original"), port: 0 })).close();
+  const time = Date.now();
+  await until("a later time", () => Date.now() > time);
+  await registerIn("original", "int");
+  await printed(["backup", join(dir, "original"), join(dir, "backups")]);
+  const { code, out } = await millrace(["restore", join(dir, "backups"), join(dir, "past"), "--to-time", `${time}`]);
+  expect([code, out]).toEqual([1, expect.stringContaining("would assign the same ids again")]);
 });
 
 test("a map in another registry's text counts last, also after a restart", async () => {
