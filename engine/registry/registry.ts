@@ -247,9 +247,9 @@ export class Registry implements RegistryService {
   }
 
   #onLoaded(loaded: Shard<RegistryState>): void {
-    const { store } = this.#parts;
+    const { clock, store } = this.#parts;
     const partition = store.partitions.find(SCHEMAS_TOPIC, loaded.index)!;
-    const shard = new RegistryShard(loaded, { partition, pacer: this.#pacer, clusterId: store.clusterId });
+    const shard = new RegistryShard(loaded, { partition, pacer: this.#pacer, clock, clusterId: store.clusterId });
     this.#shards.set(loaded, shard);
     if (!isRegistryTopic(store.image, SCHEMAS_TOPIC)) return;
     shard.protectHighestId().catch(ignore); // the next load tries again

@@ -1,6 +1,9 @@
+import { EPOCHS_SKIPPED } from "../cluster/metadata/rewound.ts";
 import { ErrorCode } from "../core/model/error_code.ts";
 import { KafkaError } from "../core/model/errors.ts";
+import type { Offset } from "../core/model/offsets.ts";
 import { ignore } from "../io/async/wait.ts";
+import type { Clock } from "../io/clock.ts";
 import type { Shard } from "../server/coordinators/runtime/shard.ts";
 import { recordRuns } from "../server/coordinators/runtime/state_batch.ts";
 import type { RegistryRequest, RegistryResponse } from "../server/kafka/registry_service.ts";
@@ -9,6 +12,7 @@ import { dispatch } from "./api/dispatch.ts";
 import type { Permissions } from "./api/permissions.ts";
 import { WORK_MS_MAX } from "./pacer.ts";
 import type { Pacer } from "./pacer.ts";
+import { reservationAfterRewind } from "./state/id_reservation.ts";
 import { idsAtRisk } from "./state/message_indexes.ts";
 import type { Plan } from "./state/model.ts";
 import { ParsedSchemas } from "./state/parsed_schemas.ts";
@@ -20,6 +24,7 @@ import { findingsOf, lastingFindings, lineOf, takeoverFindings } from "./state/t
 export interface ShardParts {
   readonly partition: Partition;
   readonly pacer: Pacer;
+  readonly clock: Clock;
   readonly clusterId: string;
 }
 
@@ -33,6 +38,7 @@ const AT_RISK =
  *  R1  plans are made and appended one at a time; the waits for their commits overlap
  *  R2  nothing is appended unless the state has replayed the whole log
  *  R3  a response shows only what is committed, because a new leader may truncate the rest and reuse its ids
+ *  R4  no plan is made on a rewound log until the ids that it may have lost are reserved
  *
  * Owner: the Registry, while the shard is loaded. Errors: a KafkaError if the partition cannot be written.
  */
@@ -102,14 +108,34 @@ export class RegistryShard {
 
   async #change<Result>(plan: () => Plan<Result> | Promise<Plan<Result>>): Promise<Result> {
     const appended = this.#lastPlan.then(async () => {
+      if (this.#isRewound()) await this.#skipLostIds(); // R4
       const { changes, result } = await plan();
-      if (!this.isCurrent) throw new KafkaError(ErrorCode.NOT_COORDINATOR, "another writer has appended"); // R2
+      this.#requireCurrent();
       return { result, committed: this.#append(changes) };
     });
     this.#lastPlan = appended.catch(ignore);
     const { committed, result } = await appended;
     await committed;
     return result;
+  }
+
+  /**
+   * A restore or a rescue skips leader epochs, so the gap after the last record shows the rewind to whichever replica
+   * leads, and the next record closes it. The margin is for metadata that is older than the log. As many elections
+   * without a write look the same, and only cost unused ids.
+   */
+  #isRewound(): boolean {
+    const { leaderEpoch, log } = this.#parts.partition;
+    return leaderEpoch - log.epochs.epochAt((log.logEndOffset - 1) as Offset) >= EPOCHS_SKIPPED / 2;
+  }
+
+  #skipLostIds(): Promise<unknown> {
+    this.#requireCurrent();
+    return this.#append([reservationAfterRewind(this.#shard.state.highestId, this.#parts.clock.wallMs())]);
+  }
+
+  #requireCurrent(): void {
+    if (!this.isCurrent) throw new KafkaError(ErrorCode.NOT_COORDINATOR, "another writer has appended"); // R2
   }
 
   /** Stops at a refused batch, so that no tombstone is stored without the reservation before it. */

@@ -2,7 +2,7 @@ import { planBrokers } from "../../tools/backup/machine_restore.ts";
 import type { PlannedBroker } from "../../tools/backup/machine_restore.ts";
 import type { BrokerSummary } from "./backup_tools.ts";
 import { endOfLog, nameOf } from "../../tools/backup/manifest.ts";
-import { hasTieredTopics, requirePlaces, restore, rewindsRegistry } from "../../tools/backup/restore.ts";
+import { hasTieredTopics, requirePlaces, restore } from "../../tools/backup/restore.ts";
 import { isoTime, planRestore } from "../../tools/backup/restore_plan.ts";
 import type { RestorePlan, RestorePoint } from "../../tools/backup/restore_plan.ts";
 import { counted } from "../../tools/shell/units.ts";
@@ -62,10 +62,9 @@ async function run(flags: Flags, positionals: readonly string[], terminal: Termi
     if (restored) await restore(tools, plan, places);
     const znodes = plan.manifest.znodes !== undefined && { hasZnodes: true };
     const tiered = hasTieredTopics(plan) && { hasTieredTopics: true };
-    const registry = rewindsRegistry(plan) && { rewindsRegistry: true };
     const lacking = plan.manifest.lacks && { lacks: plan.manifest.lacks };
     const brokers = planBrokers(plan, places).map(brokerSummary);
-    const notes = { ...znodes, ...tiered, ...registry, ...lacking, ...(brokers.length > 1 && { brokers }) };
+    const notes = { ...znodes, ...tiered, ...lacking, ...(brokers.length > 1 && { brokers }) };
     return { restored, directories: dirs, ...summaryOf(plan), ...notes };
   }).catch(withAdvice);
   const { backup, losses, partitions, restored, time } = outcome;
@@ -93,7 +92,6 @@ async function run(flags: Flags, positionals: readonly string[], terminal: Termi
       terminal.out(`warning: the node of this backup lacked data of ${earlier}. To restore that, use --backup.\n`);
     }
     if (restored && outcome.hasTieredTopics === true) terminal.out(`${READ_ONLY_NOTE}\n`);
-    if (outcome.rewindsRegistry === true) terminal.out(`${REGISTRY_NOTE}\n`);
   }
   if (restored || isDry) return 0;
   throw new UsageError("nothing was restored: take an earlier --backup, or accept the warnings with --force");
@@ -102,11 +100,6 @@ async function run(flags: Flags, positionals: readonly string[], terminal: Termi
 const READ_ONLY_NOTE =
   "Unless it rejoins its running cluster, the node only reads from the tiered store. " +
   "If the original is gone for good, start it once with --take-over.";
-
-const REGISTRY_NOTE =
-  "The schema registry will give the ids of schemas registered after that time to other schemas. " +
-  "If messages or clients still have such ids, skip them before clients connect: " +
-  "see docs/operate/schema-registry.md#ids.";
 
 function withAdvice(error: unknown): never {
   if (!(error instanceof DataDirectoryError) || error.code !== "DAMAGED") throw error;

@@ -16,3 +16,16 @@ export function reservationAbove(highestId: number): Change {
     value: { subject: RESERVATION_SUBJECT, version: 1, id, type: "AVRO", text, references: [], deleted: true },
   };
 }
+
+const IDS_SKIPPED_MIN = 1_000_000;
+const IDS_SKIPPED_SPREAD = 10_000_000;
+const MS_PER_SKIPPED_ID = 10;
+
+/**
+ * Skips the ids that a rewound log may have lost. The distance grows with the clock, so that a second restore of the
+ * same backup also passes those of the first. It wraps around, and leaves half of the ids, because they have 31 bits.
+ */
+export function reservationAfterRewind(highestId: number, nowMs: number): Change {
+  const skipped = IDS_SKIPPED_MIN + (Math.floor(nowMs / MS_PER_SKIPPED_ID) % IDS_SKIPPED_SPREAD);
+  return reservationAbove(highestId + Math.min(skipped, Math.floor((NUMBER_MAX - highestId) / 2)));
+}

@@ -18,12 +18,7 @@ import { LOG_CONFIG_DEFAULTS } from "../../core/config/log_config.ts";
 import { NO_OFFSET } from "../../core/model/offsets.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import { plainBatch } from "../../core/model/records.ts";
-import {
-  METADATA_TOPIC_NAME,
-  REMOTE_METADATA_TOPIC,
-  SCHEMAS_TOPIC,
-  isInternalTopic,
-} from "../../core/model/topic_name.ts";
+import { METADATA_TOPIC_NAME, REMOTE_METADATA_TOPIC, isInternalTopic } from "../../core/model/topic_name.ts";
 import type { DirectoryPlace } from "../../cluster/store/several_directories.ts";
 import { ZNODE_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 import { writeReplica } from "../../zookeeper/quorum/replica_file.ts";
@@ -46,7 +41,6 @@ import { repairsOf } from "./state_repairs.ts";
 import type { Tools } from "./tools.ts";
 import { RESTORED_OWNER, writeOwnerFile } from "../../cluster/tier/ownership/owner_file.ts";
 import { topicsWithCopies } from "../../cluster/metadata/configs/tiered_topics.ts";
-import { isRegistryTopic } from "../../cluster/metadata/registry_topic.ts";
 import { RewoundMark } from "../../cluster/metadata/rewound.ts";
 
 /** Throws UsageError unless the plan can be carried out in these directories. */
@@ -107,11 +101,6 @@ function stoppedAt(clock: Clock, timeMs: TimestampMs): Clock {
 /** If true, the restored node uses the tiered store read-only, because the original node may still use it. */
 export function hasTieredTopics({ image, logs }: RestorePlan): boolean {
   return topicsWithCopies(image).length > 0 || logs.some(({ topic }) => topic === REMOTE_METADATA_TOPIC);
-}
-
-/** A node that rejoins its cluster copies the newer schemas from it. */
-export function rewindsRegistry({ image, transactions }: RestorePlan): boolean {
-  return transactions !== null && isRegistryTopic(image, SCHEMAS_TOPIC);
 }
 
 /** State collected while writing a log's segments. */

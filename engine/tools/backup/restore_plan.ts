@@ -1,7 +1,8 @@
 import { EMPTY_IMAGE } from "../../cluster/metadata/image.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
+import { isRegistryTopic } from "../../cluster/metadata/registry_topic.ts";
 import { UsageError } from "../../core/model/errors.ts";
-import { REMOTE_METADATA_TOPIC, isInternalTopic } from "../../core/model/topic_name.ts";
+import { REMOTE_METADATA_TOPIC, SCHEMAS_TOPIC, isInternalTopic } from "../../core/model/topic_name.ts";
 import type { ZnodeState } from "../../zookeeper/quorum/znode_state.ts";
 import { ENSEMBLE_ID } from "../../zookeeper/stored_znodes.ts";
 import { endAtBackup, endAtTime } from "./truncation_points.ts";
@@ -189,6 +190,9 @@ async function pastOf(tools: Tools, chosen: Chosen, timeMs: number, timeOption =
   const losses: string[] = [];
   const { timestamp } = image.position;
   if (timestamp > timeMs) losses.push(`topics, configs and ACLs are those of ${isoTime(timestamp)}`);
+  if (isRegistryTopic(newest, SCHEMAS_TOPIC) && image.topic(SCHEMAS_TOPIC) === undefined) {
+    losses.push(`${SCHEMAS_TOPIC} did not exist yet, so a new schema registry would assign the same ids again`);
+  }
   const ofImage = (all: readonly SavedLog[]) => all.filter((log) => isKnown(image, log)).map(unsettled);
   const logs = new Map(ofImage(partitionLogsOf(manifest)).map((log) => [nameOf(log), log]));
   for (const old of ofImage(earlier === null ? [] : partitionLogsOf(earlier))) {
