@@ -87,6 +87,12 @@ describe("the image's data directory", () => {
     expect(chosen(dataIn("/bitnami/kafka"))).toBe("/bitnami/kafka");
   });
 
+  test("is found although only another user can read its files", () => {
+    const properties = new Map<string, string>();
+    chooseVolume(properties, { ...fakeHost(IN_IMAGE, dataIn("/bitnami/kafka")), readText: () => null }, mock());
+    expect(properties.get("log.dirs")).toBe("/bitnami/kafka");
+  });
+
   test("that KAFKA_LOG_DIRS names is not started empty in silence beside other data", () => {
     const warn = mock();
     chooseVolume(new Map(), fakeHost({ ...IN_IMAGE, KAFKA_LOG_DIRS: "/new" }, dataIn(CONFLUENT)), warn);
