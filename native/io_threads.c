@@ -150,6 +150,10 @@ static i64 free_bytes(const u8 *path) {
   return result < 0 ? result : stat.available_blocks * stat.fragment_bytes;
 }
 
+/* As in file_modes.ts. */
+#define FILE_MODE 0600
+#define DIRECTORY_MODE 0700
+
 /* JobKind in io_threads.ts documents the inputs and results of each kind. */
 static i64 run_io_job(const struct io_threads *shared, struct io_job *job, u8 *room) {
   i32 fd = (i32)job->fd, count = (i32)job->piece_count, flags = (i32)job->flags;
@@ -163,9 +167,9 @@ static i64 run_io_job(const struct io_threads *shared, struct io_job *job, u8 *r
     result = count > 0 ? write_directly(fd, pieces[0], shared->zeros, length, position) : 0;
     return result != 0 ? result : call(SYS_FDATASYNC, fd, 0, 0, 0, 0, 0);
   case IO_SCAN: return scan_rows((struct scan_row *)pieces[0].bytes, position, flags, &shared->tables, room);
-  case IO_OPEN: return call(SYS_OPENAT, AT_FDCWD, path, flags | O_CLOEXEC, 0644, 0, 0);
+  case IO_OPEN: return call(SYS_OPENAT, AT_FDCWD, path, flags | O_CLOEXEC, FILE_MODE, 0, 0);
   case IO_CLOSE: return (i64)mr_close(fd);
-  case IO_MAKE_DIRECTORY: return call(SYS_MKDIRAT, AT_FDCWD, path, 0777, 0, 0, 0);
+  case IO_MAKE_DIRECTORY: return call(SYS_MKDIRAT, AT_FDCWD, path, DIRECTORY_MODE, 0, 0, 0);
   case IO_RENAME: return call(SYS_RENAMEAT, AT_FDCWD, path, AT_FDCWD, (i64)pieces[1].bytes, 0, 0);
   case IO_UNLINK: return call(SYS_UNLINKAT, AT_FDCWD, path, 0, 0, 0, 0);
   case IO_STAT: return stat_path(pieces[0].bytes, job->out);

@@ -1,6 +1,7 @@
 /** File locks for the portable build. Deno has an FFI. Node.js has none, and needs another way on each system. */
 import { closeSync, constants, openSync } from "node:fs";
 import { ENOSYS, NativeError } from "../errno.ts";
+import { FILE_MODE } from "../file_modes.ts";
 import type { ForeignCalls, ForeignFunctions, Signatures } from "../foreign_calls.ts";
 import { systemLocks } from "../system_locks.ts";
 import type { LockedFile, PortableLocks } from "../system_locks.ts";
@@ -44,7 +45,7 @@ function openLocked(path: string): LockedFile | null {
   const isWindows = platform === "win32";
   const locking = isWindows ? UV_FS_O_EXLOCK : DARWIN_O_EXLOCK | constants.O_NONBLOCK;
   try {
-    const fd = openSync(path, constants.O_RDWR | constants.O_CREAT | locking, 0o644);
+    const fd = openSync(path, constants.O_RDWR | constants.O_CREAT | locking, FILE_MODE);
     return { fd: isWindows ? null : fd, close: () => closeSync(fd) };
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === (isWindows ? "EBUSY" : "EAGAIN")) return null;

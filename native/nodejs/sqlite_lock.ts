@@ -6,9 +6,10 @@
  * Like Kafka's, this lock ends when the process closes any descriptor of the file. SQLite defers its own closes,
  * across threads too, and O_PATH descriptors do not count, so nothing here opens the file in another way.
  */
-import { accessSync, closeSync, constants, existsSync, openSync } from "node:fs";
+import { accessSync, chmodSync, closeSync, constants, existsSync, openSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { ENOSYS, NativeError, errnoOf } from "../errno.ts";
+import { FILE_MODE } from "../file_modes.ts";
 import type { LockedFile } from "../system_locks.ts";
 
 interface Database {
@@ -65,6 +66,11 @@ function openCreated(DatabaseSync: DatabaseClass, path: string): number {
       new DatabaseSync(path).close();
     } catch {
       throw failure(path);
+    }
+    try {
+      chmodSync(path, FILE_MODE); // SQLite takes no mode
+    } catch {
+      // The file is gone again, or its file system has no modes. It is empty either way.
     }
   }
 }

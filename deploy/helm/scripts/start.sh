@@ -75,7 +75,7 @@ elif [[ ${stored_id:-$CLUSTER_ID} != "$CLUSTER_ID" ]]; then
   mv $volume/data "$(mktemp -d $volume/unused-XXXXXX)"
 fi
 if [[ ! -e $volume/controllers || $(<$volume/controllers) != "$CONTROLLERS" ]]; then
-  (umask 022 && echo "$CONTROLLERS" >$volume/controllers.new)
+  echo "$CONTROLLERS" >$volume/controllers.new
   sync $volume/controllers.new && mv $volume/controllers.new $volume/controllers
 fi
 founders=$(seq -s , -f "${POD_NAME%-*}-%g.$NODES_DOMAIN:9644" 0 $(($(</etc/millrace/config/replicas) - 1)))
@@ -88,5 +88,4 @@ if [[ -n ${HAS_EXTERNAL_TLS:-} ]]; then
   while sleep 10; do write_keystore external-tls external-keystore.pem || true; done &
 fi
 
-umask 022
 exec millrace serve --from-environment --config /run/millrace/server.properties --founders "$founders" "$@"

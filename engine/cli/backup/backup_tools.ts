@@ -21,9 +21,6 @@ import type { BackupPlace } from "../../tools/backup/backup_place.ts";
 import { BucketPlace } from "../../tools/backup/bucket_place.ts";
 import { FolderPlace } from "../../tools/backup/folder_place.ts";
 
-/** Records and metadata hold secrets, so only the owner may access the files that these commands create. */
-const PRIVATE_UMASK = 0o077;
-
 /** Does `work` on the backups in `folder`, with a progress bar for each of its steps. */
 export async function withBackups<Result>(
   folder: string,
@@ -36,7 +33,6 @@ export async function withBackups<Result>(
   const repository = new Repository(place);
   const bars = new Map<string, Progress>();
   const mayEnd = keepProcessAlive();
-  const umask = process.umask(PRIVATE_UMASK);
   try {
     if (access === "read" && (await repository.ids()).length === 0) {
       throw new UsageError(`${folder} has no backups: name the TARGET of \`millrace backup\``);
@@ -54,7 +50,6 @@ export async function withBackups<Result>(
     });
   } finally {
     for (const bar of bars.values()) bar.end();
-    process.umask(umask);
     place.close();
     mayEnd();
   }

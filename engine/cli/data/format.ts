@@ -1,10 +1,10 @@
-import { mkdirSync } from "node:fs";
 import { machineDirectories } from "../../storage/directory/machine_directory.ts";
 import { metaOf } from "../../tools/shell/node_directory.ts";
 import { hostname } from "node:os";
 import { resolve } from "node:path";
 import { SystemClock } from "../../io/clock.ts";
 import { systemDisk } from "../../io/system/disk_system.ts";
+import { makePrivateDirectory } from "../../io/system/local_paths.ts";
 import { SystemRandom } from "../../io/random.ts";
 import { inspectDirectory } from "../../storage/directory/directory_state.ts";
 import type { ExpectedIdentity } from "../../storage/directory/directory_state.ts";
@@ -150,7 +150,7 @@ export function scramRecordOf(text: string): MetadataRecord {
 /** Creates the directory if necessary, and reads its meta.properties. */
 function inspect(dir: string, expected: ExpectedIdentity) {
   try {
-    mkdirSync(dir, { recursive: true });
+    makePrivateDirectory(dir);
   } catch (error) {
     throw new UsageError(`${dir} could not be created: ${systemReason(error)}`, { cause: error });
   }

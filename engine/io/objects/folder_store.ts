@@ -1,6 +1,7 @@
 import * as fs from "node:fs/promises";
 import { basename, dirname, join, relative, resolve } from "node:path";
 import { flushDrive } from "../../../native/drive_cache.ts";
+import { DIRECTORY_MODE, FILE_MODE } from "../../../native/file_modes.ts";
 import { ObjectStoreError, rangesOf } from "../object_store.ts";
 import type { ByteRange, ByteSource, ListedObject, ObjectStore } from "../object_store.ts";
 import type { Random } from "../random.ts";
@@ -111,8 +112,8 @@ export class FolderStore implements ObjectStore {
 async function create(path: string): Promise<fs.FileHandle> {
   for (let attempt = 1; ; attempt++) {
     try {
-      await fs.mkdir(dirname(path), { recursive: true });
-      return await fs.open(path, "wx");
+      await fs.mkdir(dirname(path), { recursive: true, mode: DIRECTORY_MODE });
+      return await fs.open(path, "wx", FILE_MODE);
     } catch (error) {
       // A recursive `mkdir` fails with EEXIST if an existing directory is removed during the call.
       const isRace = /^(ENOENT|EEXIST)$/.test((error as NodeJS.ErrnoException).code ?? "");

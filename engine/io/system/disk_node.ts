@@ -4,6 +4,7 @@ import * as fs from "node:fs";
 import { release as kernelRelease } from "node:os";
 import { dirname, join } from "node:path";
 import { ENOSYS, errnoName } from "../../../native/errno.ts";
+import { DIRECTORY_MODE, FILE_MODE } from "../../../native/file_modes.ts";
 import type { Native } from "../../../native/native.ts";
 import type { LockedFile } from "../../../native/system_locks.ts";
 import type { DiskFault } from "../../core/model/errors.ts";
@@ -196,7 +197,7 @@ export class NodeDisk implements Disk {
     this.#latch.guard("mkdir", path);
     this.#latch.run("mkdir", path, () => {
       try {
-        fs.mkdirSync(path);
+        fs.mkdirSync(path, DIRECTORY_MODE);
       } catch (error) {
         if (codeOf(error) !== "EEXIST" || !this.isDirectory(path)) throw error;
       }
@@ -449,7 +450,7 @@ export class NodeDisk implements Disk {
 
   #createTemporary(path: string): number {
     return this.#latch.run("create", path, () =>
-      this.#descriptors.withRoom(() => fs.openSync(path, REPLACING, 0o644)),
+      this.#descriptors.withRoom(() => fs.openSync(path, REPLACING, FILE_MODE)),
     );
   }
 

@@ -1,5 +1,6 @@
 import * as fs from "node:fs";
 import { NativeError, errnoName } from "../../../native/errno.ts";
+import { FILE_MODE } from "../../../native/file_modes.ts";
 import { JobKind, PIECES_A_JOB } from "../../../native/io_threads.ts";
 import type { Crew, IoJob, IoThreads, JobDone } from "../../../native/io_threads.ts";
 import { SHARES_DESCRIPTORS } from "../../../native/runtime.ts";
@@ -15,8 +16,6 @@ import { isUnavailable, noteRefusal } from "../../../native/refusals.ts";
 /** The event loop validates a smaller request faster than it could hand it to a thread. */
 const SCAN_BYTES_MIN = 64 * 1024;
 const JOINED_PIECE_BYTES_MAX = 8 * 1024;
-/** As in io_threads.c. */
-const FILE_MODE = 0o644;
 
 /**
  * DiskThreads: the system calls of one disk on I/O threads. The stall watch sees each until it has returned.

@@ -1,5 +1,6 @@
 import { existsSync, mkdirSync, realpathSync } from "node:fs";
 import { basename, dirname, isAbsolute, join, relative, resolve, sep } from "node:path";
+import { DIRECTORY_MODE } from "../../../native/file_modes.ts";
 
 /** Resolves symbolic links, even if the path does not exist yet. */
 export function realPathOf(given: string): string {
@@ -17,5 +18,5 @@ export function isInside(inner: string, outer: string): boolean {
 
 /** Creates a directory that only its owner can enter. An existing one keeps its mode. */
 export function makePrivateDirectory(path: string): void {
-  mkdirSync(path, { recursive: true, mode: 0o700 });
+  mkdirSync(path, { recursive: true, mode: DIRECTORY_MODE });
 }

@@ -1,5 +1,6 @@
 /** Takes the lock on a lock file, in the way that the native build and the runtime allow. */
 import * as fs from "node:fs";
+import { FILE_MODE } from "../../../native/file_modes.ts";
 import type { Native } from "../../../native/native.ts";
 import { openLockedPortably } from "../../../native/portable_native.ts";
 import type { LockedFile } from "../../../native/system_locks.ts";
@@ -21,7 +22,7 @@ export function openLockedFile(native: Native, path: string): LockedFile | null 
 }
 
 function openAndLock(native: Native, path: string): LockedFile | null {
-  const fd = fs.openSync(path, fs.constants.O_RDWR | fs.constants.O_CREAT, 0o644);
+  const fd = fs.openSync(path, fs.constants.O_RDWR | fs.constants.O_CREAT, FILE_MODE);
   let isLocked = false;
   try {
     isLocked = native.lockFile(fd);

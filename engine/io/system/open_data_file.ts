@@ -3,13 +3,13 @@
  * system's journal, and so for a device that hangs.
  */
 import * as fs from "node:fs";
+import { FILE_MODE } from "../../../native/file_modes.ts";
 import { noteRefusal } from "../../../native/refusals.ts";
 import { codeOf } from "../disk_fault.ts";
 import type { DiskThreads } from "./disk_threads.ts";
 
 /** Only Linux has it. */
 const O_NOATIME = (fs.constants as { readonly O_NOATIME?: number }).O_NOATIME ?? 0;
-const FILE_MODE = 0o644;
 
 export function openDataFile(path: string, flags: number): number {
   try {

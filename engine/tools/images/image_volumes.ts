@@ -68,7 +68,7 @@ function knownDirectories(host: HostEnvironment): string[] {
   // wurstmeister/kafka appends the container's host name.
   const perHost = host.list("/kafka").filter((name) => name.startsWith("kafka-logs-"));
   // A volume whose root is a data directory may be mounted one level too high.
-  const roots = [...DIRECTORIES.keys()].filter((dir) => host.readText(`${dir}/${META_PROPERTIES_FILE}`) !== null);
+  const roots = [...DIRECTORIES.keys()].filter((dir) => host.list(dir).includes(META_PROPERTIES_FILE));
   return [...new Set([...DIRECTORIES.values(), ...roots]), ...perHost.map((name) => `/kafka/${name}`)];
 }
 

@@ -109,9 +109,7 @@ test("a source that is damaged, or has records only in its journal, gives no bac
   cpSync(flipped, cut, { recursive: true });
   flip(join(flipped, SEGMENT), 65);
   for (const dir of [cut, unpowered]) truncateSync(join(dir, SEGMENT), 100);
-  const umask = process.umask();
   const told = await Promise.all([flipped, cut, unpowered].map((dir) => refusal(command("backup", dir, path()))));
-  process.umask(umask); // each of them has put back what it found
   expect(told.join("\n")).toMatch(
     /damaged at offsets 0 to 0 \(byte 0.*\n.*damaged at offsets 1 to .*\n.*only in its journal/,
   );
