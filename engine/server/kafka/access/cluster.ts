@@ -1,5 +1,6 @@
 /** Authorization for the cluster, broker and config APIs. */
 import { ConfigResourceType } from "../../../cluster/metadata/image.ts";
+import { ZERO_UUID } from "../../../core/base/uuid.ts";
 import { CLUSTER_NAME, ResourceType } from "../../../core/model/acl.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import type { describeAclsRequest, describeAclsResponse } from "../../../core/wire/api/29_describe_acls.ts";
@@ -57,6 +58,7 @@ import type { addRaftVoterRequest, addRaftVoterResponse } from "../../../core/wi
 import type { removeRaftVoterRequest, removeRaftVoterResponse } from "../../../core/wire/api/81_remove_raft_voter.ts";
 import type { Need, Rights } from "../../security/authorizer.ts";
 import {
+  ACT_IN_CLUSTER,
   ALTER_CLUSTER,
   ALTER_CLUSTER_CONFIGS,
   ALTER_GROUP_CONFIGS,
@@ -215,10 +217,12 @@ const updateFeatures = onCluster<typeof updateFeaturesRequest, typeof updateFeat
   results: [],
 }));
 
-/** Any client may list the brokers. Seeing its authorized operations requires DESCRIBE on the cluster. */
+/** Any client may list the brokers. Its authorized operations and Millrace's tags need a right on the cluster. */
 const describeCluster = guard<typeof describeClusterRequest, typeof describeClusterResponse>(
   async (request, { go, rights }) => {
-    const response = await go(request);
+    const whole = await go(request);
+    const seesTags = rights.has(DESCRIBE_CLUSTER) || rights.has(ACT_IN_CLUSTER);
+    const response = seesTags ? whole : { ...whole, storeId: ZERO_UUID, machines: [], furtherBrokers: [] };
     if (!request.includeClusterAuthorizedOperations || response.errorCode !== ErrorCode.NONE) return response;
     const clusterAuthorizedOperations = rights.has(DESCRIBE_CLUSTER)
       ? narrowed(response.clusterAuthorizedOperations, rights, ResourceType.CLUSTER, CLUSTER_NAME)

@@ -1,6 +1,7 @@
 /** Authorization for the topic and partition APIs. */
 import { ZERO_UUID } from "../../../core/base/uuid.ts";
 import { UNKNOWN_TOPIC_NAME } from "../../../cluster/metadata/plans/plan.ts";
+import { isRecovered } from "../../../cluster/metadata/plans/plan_recovery.ts";
 import { CLUSTER_NAME, ResourceType } from "../../../core/model/acl.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { isInternalTopic } from "../../../core/model/topic_name.ts";
@@ -36,7 +37,7 @@ import {
   DESCRIBE_TOPIC_CONFIGS,
   READ_TOPIC,
 } from "../../security/needs.ts";
-import { TOPIC_DENIED, eachAllowed, guard, filterInTurns, splitByPermission } from "./guard.ts";
+import { CLUSTER_DENIED, TOPIC_DENIED, eachAllowed, guard, filterInTurns, splitByPermission } from "./guard.ts";
 import { mapInTurns } from "../turns.ts";
 import { narrowed } from "./operations.ts";
 import { onEach } from "./rows.ts";
@@ -126,10 +127,18 @@ async function authorizeTopics<Requested extends RequestedTopic>(
 }
 
 const CREATION_DENIED = { errorCode: DENIED, errorMessage: "Authorization failed.", configs: null } as const;
+const RECOVERY_DENIED = {
+  ...CLUSTER_DENIED,
+  errorMessage: "Recovering a topic needs ClusterAction on the cluster, and the right to create the topic.",
+  configs: null,
+} as const;
 
 const createTopics = onEach<typeof createTopicsRequest, typeof createTopicsResponse>()("topics", "topics", {
-  isAllowed: ({ name }, rights) => rights.has(CREATE_IN_CLUSTER) || rights.allow(CREATE_TOPIC, name),
-  refuse: ({ name }) => ({ name, ...CREATION_DENIED }),
+  // A recovery chooses the topic's ID and moves the cluster's producer IDs, which otherwise only nodes do.
+  isAllowed: (topic, rights) =>
+    (!isRecovered(topic) || rights.allow(ACT_IN_CLUSTER)) &&
+    (rights.has(CREATE_IN_CLUSTER) || rights.allow(CREATE_TOPIC, topic.name)),
+  refuse: (topic) => ({ name: topic.name, ...(isRecovered(topic) ? RECOVERY_DENIED : CREATION_DENIED) }),
   narrow: (topic, rights) => {
     const { errorCode, errorMessage, name, topicId } = topic;
     if (errorCode !== ErrorCode.NONE || rights.has(DESCRIBE_TOPIC_CONFIGS, name)) return topic;
