@@ -20,6 +20,7 @@ export interface IdentityProvider {
   tokenOf(subject: string, algorithm?: "RS256" | "ES256"): string;
 }
 
+const ISSUER = "https://issuer.example";
 const HANDLER = "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler";
 
 /** Generates signing keys for OAUTHBEARER tokens, and writes the public keys to a JWKS file in `dir`. */
@@ -35,6 +36,7 @@ export function identityProvider(dir: string): IdentityProvider {
     keysUrl,
     propertiesFor: (...listeners) => ({
       "sasl.oauthbearer.jwks.endpoint.url": keysUrl.href,
+      "sasl.oauthbearer.expected.issuer": ISSUER,
       ...Object.fromEntries(
         listeners.map((name) => [`listener.name.${name}.oauthbearer.sasl.server.callback.handler.class`, HANDLER]),
       ),
@@ -43,7 +45,7 @@ export function identityProvider(dir: string): IdentityProvider {
       const iat = Math.floor(Date.now() / 1000);
       const signed = [
         { alg, kid: alg },
-        { sub, iat, exp: iat + 86_400 },
+        { iss: ISSUER, sub, iat, exp: iat + 86_400 },
       ]
         .map((part) => Buffer.from(JSON.stringify(part)).toString("base64url"))
         .join(".");

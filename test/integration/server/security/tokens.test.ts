@@ -255,7 +255,7 @@ test("unsigned tokens are taken where their handler is named", async () => {
 });
 
 test.each([
-  { allows: "false", expected: "", code: 58, warnings: ["issuer", "audience"] },
+  { allows: "false", expected: "", code: 58, warnings: ["audience"] },
   { allows: "true", expected: "", code: 0, warnings: [] },
   { allows: "true", expected: "other", code: 58, warnings: [] },
 ])("allow.unverified=$allows with the expected audience '$expected'", async ({ allows, code, expected, warnings }) => {
@@ -268,7 +268,7 @@ test.each([
       "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler",
     "sasl.oauthbearer.jwks.endpoint.url": `http://127.0.0.1:${provider.port}/keys`,
     "sasl.oauthbearer.expected.audience": expected,
-    "sasl.oauthbearer.allow.unverified.issuer": allows,
+    "sasl.oauthbearer.allow.unverified.issuer": "true",
     "listener.name.login.oauthbearer.sasl.oauthbearer.allow.unverified.audience": allows,
   };
   const broker = await startSecured(properties, { logger: { ...SILENT_LOGGER, warn } });
@@ -276,14 +276,16 @@ test.each([
   expect(warned).toEqual([...warnings]);
 });
 
-test("an empty expected issuer is unset, as in Kafka", async () => {
-  const broker = await startSecured({
+const NO_ISSUER: Record<string, string>[] = [{}, { "sasl.oauthbearer.expected.issuer": "" }];
+
+test.each(NO_ISSUER)("a listener without an issuer is refused: %j", async (issuer) => {
+  const started = startSecured({
     "listener.name.login.sasl.enabled.mechanisms": "OAUTHBEARER",
     "listener.name.login.oauthbearer.sasl.server.callback.handler.class":
       "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler",
     "sasl.oauthbearer.jwks.endpoint.url": `http://127.0.0.1:${provider.port}/keys`,
-    "sasl.oauthbearer.expected.issuer": "",
     "sasl.oauthbearer.expected.audience": "kafka",
+    ...issuer,
   });
-  expect((await logIn(rsa(claims()), "", broker).finally(() => broker.stop())).code).toBe(0);
+  await expect(started.then((broker) => broker.stop())).rejects.toThrow("sasl.oauthbearer.expected.issuer: set it");
 });
