@@ -82,7 +82,7 @@ const definitions = (): readonly BrokerConfigDefinition[] => [
     "sasl.oauthbearer.allow.unverified.issuer",
     "boolean",
     "false",
-    "Accept tokens of any issuer, without a warning, if sasl.oauthbearer.expected.issuer is not set.",
+    "Accept tokens of any issuer if sasl.oauthbearer.expected.issuer is not set.",
   ),
   define("sasl.oauthbearer.clock.skew.seconds", "int", "30", "How far the clock of an identity provider may be off."),
   define(

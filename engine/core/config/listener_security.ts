@@ -46,8 +46,6 @@ export interface TokenRules extends JwtRules {
   /** Null: tokens are not signed. */
   readonly keysUrl: string | null;
   readonly keysRefreshMs: number;
-  /** The operator means to leave the issuer unset. */
-  readonly allowsUnverifiedIssuer: boolean;
   /** TLS settings for the identity provider, from the `ssl.*` options of the JAAS entry. */
   readonly keysTls: TlsSettings;
 }
@@ -202,12 +200,16 @@ function readTokens(prefix: string, textOf: SettingText, problems: string[]): Of
     keysRefreshMs: Number(own("sasl.oauthbearer.jwks.endpoint.refresh.ms")),
     issuer: own("sasl.oauthbearer.expected.issuer")?.trim() || null,
     audiences: listOf(own("sasl.oauthbearer.expected.audience")),
-    allowsUnverifiedIssuer: isTrue(own("sasl.oauthbearer.allow.unverified.issuer")),
     allowsUnverifiedAudience: isTrue(own("sasl.oauthbearer.allow.unverified.audience")),
     subjectClaim: own("sasl.oauthbearer.sub.claim.name")!,
     scopeClaim: own("sasl.oauthbearer.scope.claim.name")!,
     clockSkewMs: Number(own("sasl.oauthbearer.clock.skew.seconds")) * 1000,
   };
+  // A provider may sign the tokens of all its tenants with the same keys.
+  if (isSigned && tokens.issuer === null && !isTrue(own("sasl.oauthbearer.allow.unverified.issuer"))) {
+    const other = "to accept every issuer, set sasl.oauthbearer.allow.unverified.issuer=true";
+    problems.push(`sasl.oauthbearer.expected.issuer: set it to the iss claim of your tokens; ${other}`);
+  }
   const sessionMsMax = Number(own("connections.max.reauth.ms") ?? 0);
   return { name: OAUTHBEARER, jaas: null, tokens, sessionMsMax };
 }

@@ -123,18 +123,13 @@ interface State {
 }
 
 function signersOf(rules: TokenRules, { clock, logger }: GateOptions): Signers {
-  const { audiences, issuer, keysRefreshMs: refreshMs, keysTls: tls, keysUrl } = rules;
+  const { audiences, keysRefreshMs: refreshMs, keysTls: tls, keysUrl } = rules;
   if (keysUrl === null) {
     logger.warn("unsigned tokens are accepted: anyone can impersonate a user; use this only in tests");
     return UNSIGNED;
   }
-  const unverified = {
-    issuer: issuer === null && !rules.allowsUnverifiedIssuer,
-    audience: audiences.length === 0 && rules.allowsUnverifiedAudience !== true,
-  };
-  for (const [claim, isUnverified] of Object.entries(unverified)) {
-    if (!isUnverified) continue;
-    const [expected, allow] = [`sasl.oauthbearer.expected.${claim}`, `sasl.oauthbearer.allow.unverified.${claim}`];
+  if (audiences.length === 0 && rules.allowsUnverifiedAudience !== true) {
+    const [expected, allow] = ["sasl.oauthbearer.expected.audience", "sasl.oauthbearer.allow.unverified.audience"];
     const advice = `set ${expected}; Apache Kafka 4.4 does not start without it or ${allow}=true`;
     logger.warn(`tokens issued for other services may be accepted: ${advice}`);
   }
