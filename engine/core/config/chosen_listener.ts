@@ -1,13 +1,11 @@
-import { EVERY_ADDRESS, formatHostAndPort, parseListener, protocolOf } from "./listener.ts";
+import { EVERY_ADDRESS, canonicalHost, formatHostAndPort, parseListener, protocolOf } from "./listener.ts";
 
 type Texts = ReadonlyMap<string, string>;
 
-const THIS_MACHINE: ReadonlySet<string> = new Set(["localhost", "127.0.0.1", "::1"]);
-
 /**
  * Builds the single listener of a broker whose address is overridden. It reuses a configured name, so that per-listener
- * settings still apply: preferably the first advertised or listed plaintext, non-controller listener. If a secured
- * listener exists, it is used rather than exposing the plaintext one on a new non-loopback address.
+ * settings still apply: that of the listener which has this address, or else the first secured one, or else the first.
+ * Beside a secured listener, plaintext is thus served only at an address where the properties serve it too.
  */
 export function chosenListener(properties: Texts, host: string, port: number): string {
   const named = ["advertised.listeners", "listeners"].flatMap((name) => entriesOf(properties.get(name)));
@@ -16,16 +14,11 @@ export function chosenListener(properties: Texts, host: string, port: number): s
   const names = named
     .map((text) => parseListener(text)?.name)
     .filter((name) => name !== undefined && !controllers.includes(name));
-  const isPlain = (name: string | undefined) => protocolOf(name!, protocolMap) === "PLAINTEXT";
-  const plain = names.find(isPlain);
-  const isServedThere = entriesOf(properties.get("listeners"))
-    .map(parseListener)
-    .some(
-      (listener) =>
-        listener !== null && listener.name === plain && ["", host, ...EVERY_ADDRESS].includes(listener.host),
-    );
-  const mayStayPlain = THIS_MACHINE.has(host) || isServedThere;
-  const name = (mayStayPlain ? plain : names.find((each) => !isPlain(each))) ?? names[0];
+  const owner = entriesOf(properties.get("listeners"))
+    .flatMap((text) => parseListener(text) ?? [])
+    .filter((listener) => listener.port === port && names.includes(listener.name))
+    .find(({ host: own }) => own === "" || EVERY_ADDRESS.has(own) || canonicalHost(own) === canonicalHost(host));
+  const name = owner?.name ?? names.find((each) => protocolOf(each!, protocolMap) !== "PLAINTEXT") ?? names[0];
   return `${name ?? "PLAINTEXT"}://${formatHostAndPort(host, port)}`;
 }
 
