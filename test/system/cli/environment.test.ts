@@ -237,6 +237,7 @@ test("a restart reports variables that the stored data contradicts, and does not
       KAFKA_LOG_DIRS: dir,
       CLUSTER_ID: "MkU3OEVBNTcwNTJENDM2Qg",
       KAFKA_CFG_LISTENERS: `SASL_PLAINTEXT://127.0.0.1:${freePort()}`,
+      KAFKA_CLIENT_PASSWORDS: "bitnami",
       ...variables,
     };
     const node = Program.start([process.execPath, MAIN, "serve", "--from-environment"], { env });

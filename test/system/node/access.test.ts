@@ -1,5 +1,8 @@
 /** The controller authorizes a forwarded request against the principal of the original client. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { Client } from "../../../engine/cluster/client/client.ts";
 import { readClientSecurity } from "../../../engine/cluster/client/client_security.ts";
 import { ErrorCode } from "../../../engine/core/model/error_code.ts";
@@ -29,11 +32,15 @@ const GUARDED = {
 };
 
 const nodes = new Nodes(["controller", "broker", "broker"], GUARDED);
-beforeAll(
-  () => Promise.all(nodes.all.map((node) => node.start(node.id === 1 ? ["--zookeeper-port", "0"] : []))),
-  180_000,
-);
+const folder = mkdtempSync(join(tmpdir(), "millrace-access-"));
+beforeAll(() => {
+  const config = join(folder, "zoo.cfg");
+  writeFileSync(config, "sessionRequireClientSASLAuth=false\n");
+  const znodes = ["--zookeeper-port", "0", "--zookeeper-config", config];
+  return Promise.all(nodes.all.map((node) => node.start(node.id === 1 ? znodes : [])));
+}, 180_000);
 afterAll(() => nodes.remove());
+afterAll(() => rmSync(folder, { recursive: true }));
 
 function connect(port: number, user: string, password: string): Promise<Client> {
   const properties: Record<string, string> = {

@@ -99,7 +99,7 @@ test("stored SCRAM passwords are changed with the commands in a container's warn
     await node.waitFor(/^millrace ready/m, 120_000);
     return node;
   };
-  await (await start({})).stop();
+  await (await start({ KAFKA_CLIENT_PASSWORDS: "bitnami" })).stop();
   const variables = { KAFKA_CLIENT_USERS: "app", KAFKA_CLIENT_PASSWORDS: "made-up" };
   const node = await start(variables);
   try {

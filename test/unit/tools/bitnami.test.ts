@@ -9,12 +9,18 @@ import { IN_IMAGE, fakeHost } from "../../support/cli/fake_host.ts";
 
 type Texts = Record<string, string>;
 
-const SASL = {
+const NO_PASSWORDS = {
   KAFKA_CFG_LISTENERS: "CLIENT://:1,INTERNAL://:2,CONTROLLER://:3",
   KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP: "CLIENT:SASL_PLAINTEXT,INTERNAL:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
   KAFKA_CFG_CONTROLLER_LISTENER_NAMES: "CONTROLLER",
   KAFKA_CFG_SASL_MECHANISM_CONTROLLER_PROTOCOL: "PLAIN",
   KAFKA_CFG_SASL_MECHANISM_INTER_BROKER_PROTOCOL: "PLAIN",
+};
+const SASL = {
+  ...NO_PASSWORDS,
+  KAFKA_CLIENT_PASSWORDS: "sesame-1",
+  KAFKA_INTER_BROKER_PASSWORD: "sesame-2",
+  KAFKA_CONTROLLER_PASSWORD: "sesame-3",
 };
 const CERTS = "/bitnami/kafka/config/certs";
 
@@ -34,10 +40,11 @@ function plainOptions({ properties }: ContainerSettings, listener: string): Text
   return text === undefined ? undefined : Object.fromEntries((parseJaas(text) as JaasEntry).options);
 }
 
-test("each listener accepts the accounts of its role, and default passwords are reported", () => {
+test("each listener accepts the accounts of its role", () => {
   const settings = settingsOf(
     {
-      ...SASL,
+      ...NO_PASSWORDS,
+      KAFKA_CONTROLLER_PASSWORD: "c",
       KAFKA_CLIENT_USERS: "a;b",
       KAFKA_CLIENT_PASSWORDS_FILE: "/secret",
       KAFKA_INTER_BROKER_USER: "node",
@@ -50,13 +57,17 @@ test("each listener accepts the accounts of its role, and default passwords are 
   expect(plainOptions(settings, "internal")).toEqual({ ...clients, user_node: "n", username: "node", password: "n" });
   expect(Object.keys(plainOptions(settings, "controller")!)).toEqual(["user_controller_user", "username", "password"]);
   expect(settings.bitnami!.scramUsers.map(({ name }) => name)).toEqual(["a", "b", "a", "b"]);
-  expect(settings.warnings).toEqual([expect.stringContaining("set KAFKA_CONTROLLER_PASSWORD")]);
+  expect(settings.warnings).toEqual([]);
 });
 
 test.each<[string, Texts, Texts]>([
-  ["Apache's variables", { ...SASL, KAFKA_LISTENERS: "CLIENT://:1", KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: "a:b" }, {}],
-  ["a JAAS file in KAFKA_OPTS", { ...SASL, KAFKA_OPTS: "-Djava.security.auth.login.config=/jaas" }, {}],
-  ["a mounted JAAS file", SASL, { "/opt/bitnami/kafka/config/kafka_jaas.conf": "" }],
+  [
+    "Apache's variables",
+    { ...NO_PASSWORDS, KAFKA_LISTENERS: "CLIENT://:1", KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: "a:b" },
+    {},
+  ],
+  ["a JAAS file in KAFKA_OPTS", { ...NO_PASSWORDS, KAFKA_OPTS: "-Djava.security.auth.login.config=/jaas" }, {}],
+  ["a mounted JAAS file", NO_PASSWORDS, { "/opt/bitnami/kafka/config/kafka_jaas.conf": "" }],
 ])("there are no default users with %s", (_, variables, files) => {
   const settings = settingsOf(variables, files);
   expect([plainOptions(settings, "client"), settings.bitnami?.scramUsers ?? []]).toEqual([undefined, []]);
@@ -64,11 +75,19 @@ test.each<[string, Texts, Texts]>([
 
 test.each<[Texts, string]>([
   [{ ...SASL, KAFKA_CLIENT_USERS: "a,b", KAFKA_CLIENT_PASSWORDS: "sesame" }, "one password for each name"],
+  [{ ...SASL, KAFKA_CLIENT_PASSWORDS: "" }, "set KAFKA_CLIENT_PASSWORDS"],
+  [{ ...SASL, KAFKA_INTER_BROKER_PASSWORD: "" }, "set KAFKA_INTER_BROKER_PASSWORD"],
+  [{ ...SASL, KAFKA_CONTROLLER_PASSWORD: "" }, "set KAFKA_CONTROLLER_PASSWORD"],
   [{ KAFKA_CLIENT_PASSWORDS_FILE: "sesame" }, "KAFKA_CLIENT_PASSWORDS_FILE: name a file"],
   [{ KAFKA_CFG_LISTENERS: "SSL://:1", KAFKA_TLS_TYPE: "sesame" }, "give JKS or PEM"],
   [{ KAFKA_CFG_LISTENERS: "SSL://:1", KAFKA_CERTIFICATE_PASSWORD: "sesame" }, "there is no kafka.keystore.jks"],
 ])("%p is refused without a secret", (variables, reason) => {
   expect(() => settingsOf(variables)).toThrow(new RegExp(`^(?!.*sesame).*${reason}`));
+});
+
+test("a controller needs no client password, and stores no client without one", () => {
+  const settings = settingsOf({ ...SASL, KAFKA_CFG_LISTENERS: "CONTROLLER://:3", KAFKA_CLIENT_PASSWORDS: "" });
+  expect(settings.bitnami!.scramUsers).toEqual([]);
 });
 
 test("passwords that no listener asks for are reported", () => {

@@ -122,6 +122,32 @@ describe.skipIf(WHY_NOT !== null)("the Helm chart", () => {
     });
   });
 
+  test("passwords from outside need TLS, or a decision to do without", async () => {
+    const values = ['sasl.secretName="users"', 'external.type="NodePort"'];
+    expect(await template(...values)).toMatchObject({ code: 1, stderr: expect.stringContaining("in the clear") });
+    for (const remedy of ['tls.secretName="tls"', 'external.tlsSecretName="tls"', "external.allowPlaintext=true"]) {
+      expect(await render(...values, remedy)).toHaveProperty(["StatefulSet log-millrace"]);
+    }
+  });
+
+  test("the znodes of a cluster with TLS need users, or a decision to do without", async () => {
+    const values = ['tls.secretName="tls"', "zookeeper.enabled=true"];
+    expect(await template(...values)).toMatchObject({ code: 1, stderr: expect.stringContaining("the znodes") });
+    for (const remedy of ['sasl.secretName="users"', "zookeeper.allowAnonymous=true"]) {
+      expect(await render(...values, remedy)).toHaveProperty(["StatefulSet log-millrace"]);
+    }
+  });
+
+  test("the pods and their PodMonitor share the metrics token", async () => {
+    const objects = await render('metrics={"tokenSecretName":"scrape","podMonitor":{"enabled":true}}');
+    const key = { name: "scrape", key: "token" };
+    const env = expect.arrayContaining([{ name: "MILLRACE_METRICS_TOKEN", valueFrom: { secretKeyRef: key } }]);
+    expect(objects).toMatchObject({
+      "PodMonitor log-millrace": { spec: { podMetricsEndpoints: [{ authorization: { credentials: key } }] } },
+      "StatefulSet log-millrace": { spec: { template: { spec: { containers: [{ env }] } } } },
+    });
+  });
+
   test.each([
     ["1.27.0", 35],
     ["v1.33.4-eks-1", 35],
