@@ -112,6 +112,12 @@ const definitions = (): readonly BrokerConfigDefinition[] => [
   ),
   define("sasl.oauthbearer.scope.claim.name", "string", "scope", "The claim that holds a token's scope."),
   define("sasl.oauthbearer.sub.claim.name", "string", "sub", "The claim that holds a token's subject."),
+  define(
+    "sasl.scram.refused.password",
+    "password",
+    null,
+    "Millrace only: a SCRAM user whose stored password is this one cannot log in.",
+  ),
   define("sasl.server.callback.handler.class", "class", null, "The Java class of the SASL server callback handler."),
   define("sasl.server.max.receive.size", "int", "524288", "The largest request before authentication is complete."),
   define("ssl.cipher.suites", "list", "", "Cipher suites that TLS may use.", { update: "per-broker" }),

@@ -15,6 +15,7 @@ import type { Gate, Mechanism, SaslRules } from "./guard.ts";
 import { ListenerTls } from "../security/listener_tls.ts";
 import { OauthExchange, UNSIGNED } from "../security/oauth_exchange.ts";
 import type { Signers } from "../security/oauth_exchange.ts";
+import { passwordTest } from "../security/refused_password.ts";
 import { PlainUsers, ScramExchange } from "../security/sasl_exchange.ts";
 import type { CredentialOf } from "../security/sasl_exchange.ts";
 import { tokenCredentials } from "../security/token_credentials.ts";
@@ -139,8 +140,13 @@ function signersOf(rules: TokenRules, { clock, logger }: GateOptions): Signers {
 function scramCredentials(mechanism: string, { configNow, image }: GateOptions): CredentialOf {
   const settings = tokenSettings(configNow());
   const ofToken = settings === null ? () => null : tokenCredentials(SCRAM_HASHES.get(mechanism)!, settings);
+  const refused = configNow().effectiveText("sasl.scram.refused.password");
+  const isRefused = refused ? passwordTest(SCRAM_HASHES.get(mechanism)!, refused) : null;
   return (name, isToken) => {
-    if (!isToken) return preservedScramCredential(image(), SCRAM_NUMBERS.get(mechanism)!, name);
+    if (!isToken) {
+      const stored = preservedScramCredential(image(), SCRAM_NUMBERS.get(mechanism)!, name);
+      return stored !== null && isRefused?.(stored) === true ? null : stored;
+    }
     const token = storedToken(image(), name);
     return token === null ? null : ofToken(token);
   };

@@ -18,8 +18,6 @@ type Properties = ReadonlyMap<string, string>;
 interface Account {
   readonly name: string;
   readonly password: string;
-  /** The variable that was not set, if the password is Bitnami's published default. */
-  readonly unset: string | null;
 }
 
 export interface ScramUser {
@@ -39,12 +37,13 @@ export interface BitnamiSecurity {
 }
 
 const STORE_PROPERTY = /^ssl\.(key|keystore|truststore)\./;
+/** What bitnami/kafka gives an account without a password, so data directories may have it stored. */
 export const DEFAULT_PASSWORD = "bitnami";
 const DEFAULT_MECHANISMS = "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512";
 const PLAIN_MODULE = "org.apache.kafka.common.security.plain.PlainLoginModule";
 const SCRAM_MODULE = "org.apache.kafka.common.security.scram.ScramLoginModule";
 
-/** Bitnami's default users must not appear on listeners that were configured in another image's style. */
+/** Bitnami's defaults must not apply to listeners that were configured in another image's style. */
 export function usesBitnamiSecurity(variables: Variables): boolean {
   const isOnlyBitnami = (name: string): boolean =>
     Boolean(variables[`KAFKA_CFG_${name}`] && !variables[`KAFKA_${name}`]);
@@ -140,34 +139,30 @@ interface Accounts {
   readonly controller: readonly Account[];
 }
 
-/** A JAAS file replaces the default accounts. */
-function accountsOf(host: HostEnvironment): Accounts {
-  const { variables } = host;
-  const hasDefaults = namedJaasFile(host) === undefined;
+/** An account exists only if its password is set. */
+function accountsOf(variables: Variables): Accounts {
   const account = (prefix: string, defaultName: string): Account[] => {
     const [name, password] = [variables[`${prefix}_USER`], variables[`${prefix}_PASSWORD`]];
-    if (!password && !hasDefaults) return [];
-    const unset = password ? null : `${prefix}_PASSWORD`;
-    return [{ name: name || defaultName, password: password || DEFAULT_PASSWORD, unset }];
+    return password ? [{ name: name || defaultName, password }] : [];
   };
   const words = (text: string): string[] => text.split(/[,;\s]+/).filter(Boolean);
-  const secrets = variables["KAFKA_CLIENT_PASSWORDS"] || variables["KAFKA_BROKER_PASSWORD"];
   const names = words(variables["KAFKA_CLIENT_USERS"] || variables["KAFKA_BROKER_USER"] || "user");
-  const passwords = words(secrets || DEFAULT_PASSWORD);
-  const hasClients = Boolean(secrets) || hasDefaults;
-  if (hasClients && names.length !== passwords.length) {
+  const passwords = words(variables["KAFKA_CLIENT_PASSWORDS"] || variables["KAFKA_BROKER_PASSWORD"] || "");
+  if (passwords.length > 0 && names.length !== passwords.length) {
     throw new UsageError("KAFKA_CLIENT_PASSWORDS: give one password for each name in KAFKA_CLIENT_USERS");
   }
-  const unset = secrets ? null : "KAFKA_CLIENT_PASSWORDS";
   return {
-    clients: hasClients ? names.map((name, at) => ({ name, password: passwords[at]!, unset })) : [],
+    clients: passwords.map((password, at) => ({ name: names[at]!, password })),
     broker: account("KAFKA_INTER_BROKER", "user"),
     controller: account("KAFKA_CONTROLLER", "controller_user"),
   };
 }
 
+/** Throws UsageError unless the configuration has the accounts that it needs. */
 function saslSettings(given: Properties, host: HostEnvironment, protocols: Protocols): BitnamiSecurity {
-  const { broker, clients, controller } = accountsOf(host);
+  const { broker, clients, controller } = accountsOf(host.variables);
+  const unset = new Set<string>();
+  if (host.variables["KAFKA_CLIENT_USERS"] && clients.length === 0) unset.add("KAFKA_CLIENT_PASSWORDS");
   const lower = (name: string): string[] => [...listOf(given.get(name)?.toLowerCase())];
   const controllers = lower("controller.listener.names");
   const [interBroker = "internal"] = [
@@ -180,18 +175,28 @@ function saslSettings(given: Properties, host: HostEnvironment, protocols: Proto
   for (const listener of ofControllers ? controllers : []) {
     properties.set(`listener.name.${listener}.sasl.enabled.mechanisms`, ofControllers!);
   }
-  const used = new Set<Account>();
+  if (![...clients, ...broker, ...controller].some(({ password }) => password === DEFAULT_PASSWORD)) {
+    properties.set("sasl.scram.refused.password", DEFAULT_PASSWORD);
+  }
   const logins = mountedJaasFile(host) === undefined ? saslLogins(new Map([...properties, ...given])) : [];
   for (const { listener, mechanism, property } of logins.filter((login) => !given.has(login.property))) {
     const isController = controllers.includes(listener);
     const own = isController ? controller : listener === interBroker ? broker : [];
     const accepted = isController ? own : [...clients, ...own];
+    const [ofNodes] = lower(`sasl.mechanism.${isController ? "controller" : "inter.broker"}.protocol`);
+    const needsOwn = mechanism === "plain" || (mechanism.startsWith("scram-") && mechanism === ofNodes);
+    if ((isController || listener === interBroker) && needsOwn && own.length === 0) {
+      unset.add(isController ? "KAFKA_CONTROLLER_PASSWORD" : "KAFKA_INTER_BROKER_PASSWORD");
+    } else if (mechanism === "plain" && accepted.length === 0) unset.add("KAFKA_CLIENT_PASSWORDS");
     if (mechanism === "plain" && accepted.length > 0) {
       properties.set(property, jaasOf(PLAIN_MODULE, own[0], accepted));
-      for (const account of accepted) used.add(account);
     } else if (mechanism.startsWith("scram-") && own.length > 0) {
       properties.set(property, jaasOf(SCRAM_MODULE, own[0], []));
     }
+  }
+  // A JAAS file has the accounts that the variables lack.
+  if (unset.size > 0 && namedJaasFile(host) === undefined) {
+    throw new UsageError(`a listener uses SASL, and there is no default password: set ${[...unset].join(" and ")}`);
   }
   // The controllers store SCRAM users for the whole cluster, so they need those of the brokers' listeners too.
   const scramUsers = [
@@ -199,10 +204,7 @@ function saslSettings(given: Properties, host: HostEnvironment, protocols: Proto
     ...scramAccounts(given.get("sasl.mechanism.inter.broker.protocol"), broker),
     ...scramAccounts(ofControllers, controller),
   ];
-  for (const { account } of scramUsers) used.add(account);
-  const warnings = [...used].flatMap(({ name, unset }) =>
-    unset === null ? [] : [`the user "${name}" has the published default password of bitnami/kafka: set ${unset}`],
-  );
+  const warnings: string[] = [];
   if (mountedJaasFile(host) !== undefined && host.variables["KAFKA_CLIENT_USERS"]) {
     warnings.push("the JAAS file replaces KAFKA_CLIENT_USERS for the mechanism PLAIN: add the users to the file");
   }

@@ -14,7 +14,7 @@ export function storedUserWarnings(image: MetadataImage, wanted: readonly ScramU
     `\`millrace configs --alter --entity-type users --entity-name ${shellWords([name])} ` +
     "--add-config 'SCRAM-SHA-256=[password=NEW],SCRAM-SHA-512=[password=NEW]'`";
   const outdated = new Set(wanted.filter((user) => !isStored(image, user)).map(({ name }) => name));
-  // A default password that the variables still ask for has a warning of its own.
+  // The variables may ask for that password.
   const intended = new Set(wanted.filter(({ password }) => password === DEFAULT_PASSWORD).map(({ name }) => name));
   const open = [...new Set([...DEFAULT_NAMES, ...outdated]).difference(intended)].filter((name) =>
     SCRAM_HASHES.keys().some((mechanism) => isStored(image, { name, mechanism, password: DEFAULT_PASSWORD })),
