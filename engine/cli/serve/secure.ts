@@ -13,6 +13,7 @@ import type { Command, Flags, Terminal } from "../../tools/shell/command.ts";
 import { networkAddresses } from "../../io/system/network_addresses.ts";
 import { SECURE_FOLDER } from "../../tools/shell/secure_folder.ts";
 import { systemReason } from "../../tools/shell/system_reason.ts";
+import { markSecured } from "./secured_directory.ts";
 
 /** `millrace secure`: generates everything that a broker needs on an untrusted network. */
 export const secureCommand: Command = {
@@ -71,6 +72,7 @@ async function secure(flags: Flags, positionals: readonly string[], terminal: Te
   const user = flags.text("user") ?? "admin";
   if (!PLAIN_NAME.test(user)) throw new UsageError(`--user ${user}: use letters, digits, ".", "_" and "-"`);
   const port = flags.port("port") ?? PORT;
+  const dataDir = resolve(flags.text("dir") ?? "data");
   files.make(given);
   const nowMs = new SystemClock().wallMs();
   const authority = await makeIdentity({
@@ -94,7 +96,7 @@ async function secure(flags: Flags, positionals: readonly string[], terminal: Te
     "server.properties",
     formatProperties([
       ["listeners", `SASL_SSL://0.0.0.0:${port}`],
-      ["log.dirs", resolve(flags.text("dir") ?? "data")],
+      ["log.dirs", dataDir],
       ["ssl.keystore.type", "PEM"],
       ["ssl.keystore.location", files.path("server.pem")],
       ["sasl.enabled.mechanisms", "SCRAM-SHA-512,PLAIN"],
@@ -121,6 +123,7 @@ async function secure(flags: Flags, positionals: readonly string[], terminal: Te
     ]),
     PRIVATE,
   );
+  markSecured(dataDir, (text) => terminal.out(`${text}\n`));
   const isFound = resolve(given) === resolve(SECURE_FOLDER);
   const naming = (flag: string, file: string) => (isFound ? "" : ` --${flag} ${join(given, file)}`);
   terminal.out(`${given} is ready: for ${names.join(", ")}, until ${dayOf(server.certificate)}

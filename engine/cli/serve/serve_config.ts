@@ -19,6 +19,7 @@ import type * as ImageVariables from "../../tools/images/image_variables.ts";
 import type * as VolumeAccess from "./volume_access.ts";
 import { jaasFileProperties } from "../../tools/images/jaas_file.ts";
 import { mountedConfig } from "../../tools/images/kafka_images.ts";
+import { refuseUnsecured } from "./secured_directory.ts";
 import { checkZooKeeperMode } from "./zookeeper_mode.ts";
 import { readPropertiesFile } from "../../tools/shell/properties_file.ts";
 import { applyListenerFlags } from "../../tools/shell/listener_flags.ts";
@@ -48,6 +49,8 @@ export function readConfig(
   const host = isFromEnvironment ? loadImageVariables().withFileVariables(systemEnvironment()) : systemEnvironment();
   const path = flags.text("config") ?? (isFromEnvironment ? mountedConfig(host) : settingsOfSecure(flags));
   const file = path === undefined ? NO_FILE : readPropertiesFile("config", path);
+  // Whoever writes listeners into a file has chosen their protocols.
+  const hasOwnListeners = file.properties.has("listeners");
   const { bitnami, properties } = isFromEnvironment
     ? loadContainerSettings().containerSettings(withListenerFlags(host, flags), path, file.properties, warn)
     : { bitnami: null, properties: file.properties };
@@ -87,6 +90,7 @@ export function readConfig(
   if (parsed.config === null) throw new UsageError(parsed.problems.join("; "));
   if (parsed.config.isSet("machine.slot")) throw new UsageError("machine.slot is set by --brokers: leave it out");
   checkDirectoryNames(parsed.config.dataDirectories, warn);
+  if (!hasOwnListeners) refuseUnsecured(parsed.config);
   for (const { hint, name } of parsed.unknown.map(unknownProperty)) {
     logger.warn(`unknown property${hint}`, { name });
   }

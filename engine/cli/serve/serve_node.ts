@@ -5,6 +5,7 @@ import type { TopicRequest } from "../../cluster/metadata/plans/plan_topics.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { FIRST_SLOT } from "../../core/config/machine_config.ts";
 import { clusterRole, isMember } from "../../core/config/member_config.ts";
+import { isSecured } from "../../core/config/secured.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
 import { sleep, within } from "../../io/async/wait.ts";
@@ -36,6 +37,7 @@ import type { NodeStart } from "./node_start.ts";
 import { NodeStatus } from "./node_status.ts";
 import { controllerLine, readyLines } from "./ready_lines.ts";
 import type * as RegistryFlags from "./registry_flags.ts";
+import { markSecured } from "./secured_directory.ts";
 import { planPage, servePage } from "./serve_page.ts";
 import type { PageAddress } from "./serve_page.ts";
 import { tellUnheard } from "./unheard.ts";
@@ -92,7 +94,7 @@ export async function serveNode(plan: NodePlan, platform: Platform, log: NodeLog
   const { lines, logger, settings } = log;
   const start = { flags, config, logger, net: platform.netOf("broker") };
   const hasZnodes = flags.has("zookeeper-port") || flags.has("zookeeper-config");
-  const zoo = hasZnodes ? loadZooKeeperPort().planZnodes(flags, platform, lines) : null;
+  const zoo = hasZnodes ? loadZooKeeperPort().planZnodes(flags, config, platform, lines) : null;
   if (hasZnodes) loadZooSources().checkHostedSources(flags.text("zookeeper-config"));
   const hasRegistry = flags.has("registry-port") || flags.has("registry-listener");
   const registry = hasRegistry ? loadRegistryFlags().planRegistry(flags, config.listeners, start.net) : undefined;
@@ -159,6 +161,7 @@ async function serveAs(config: BrokerConfig, run: Run, joinGraceMs = 0): Promise
   owner.placed?.(config);
   const options = { ...nodeOptions(config, dirs, run, joinGraceMs), ...status.starting(config) };
   const node = await startNode(platform, run.zoo === null ? options : { ...options, znodes: run.zoo });
+  if (isSecured(run.start.config)) markSecured(dirs[0], (text) => logger.warn(text));
   const znodes = run.zoo === null ? null : loadZooKeeperPort().reportOn(node.znodes!, run.zoo);
   const { broker, registry } = node;
   // A node that reopens its store for a second one keeps the URL that it printed.

@@ -126,5 +126,8 @@ export const RESERVE_FILE = "millrace.reserve";
 /** See cluster/tier/ownership/owner_file.ts. Kafka ignores a file of this name. */
 export const REMOTE_OWNER_FILE = "millrace.remote";
 
+/** See cli/serve/secured_directory.ts. Kafka ignores a file of this name. */
+export const SECURED_FILE = "millrace.secured";
+
 /** Where the data is when neither --dir nor log.dirs names a directory. */
 export const DEFAULT_DIRECTORY = "./data";

@@ -43,6 +43,7 @@ import {
   MEMBER_STATE_FILE,
   REMOTE_OWNER_FILE,
   RESERVE_FILE,
+  SECURED_FILE,
   parsePartitionDirectory,
 } from "../../storage/log/directory_names.ts";
 import { META_PROPERTIES_FILE, parseMetaProperties } from "../../storage/directory/meta_properties.ts";
@@ -396,6 +397,7 @@ const ROOT_FILES: ReadonlySet<string> = new Set([
   MEMBER_STATE_FILE,
   REMOTE_OWNER_FILE,
   RESERVE_FILE,
+  SECURED_FILE,
   PURGED_FILE,
   ...OFFSET_CHECKPOINT_FILES,
 ]);
