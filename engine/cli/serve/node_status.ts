@@ -11,7 +11,7 @@ import type { Exposition } from "../../server/metrics/exposition.ts";
 import type * as Metrics from "../../server/metrics/node_metrics.ts";
 import { PROBLEMS_TOLD_MAX } from "../../server/net/broker_limits.ts";
 import type { Health } from "../../server/net/health.ts";
-import type { Status } from "./serve_health.ts";
+import type { Status } from "./status_access.ts";
 
 /** Another service of the process. */
 export interface StatusPart {
@@ -119,12 +119,12 @@ export class NodeStatus implements Status {
     return [...(await started.stopCheck.risks()), ...(started.part?.risks() ?? [])];
   }
 
-  metrics(): Promise<readonly Uint8Array[]> | null {
+  metrics(withNames: boolean): Promise<readonly Uint8Array[]> | null {
     const started = this.#started;
     if (started === null) return null;
     started.metrics ??= this.#metricsOf(started.node);
     started.metrics.addMore = (page) => started.part?.addMetrics(page);
-    return started.metrics.page();
+    return started.metrics.page(withNames);
   }
 
   #metricsOf({ broker, controller, member, nodeId }: Node): Metrics.NodeMetrics {

@@ -25,6 +25,7 @@ import { prepareDirectories, readConfig, settingsOfSecure, writeConfig } from ".
 import { HTTP_FLAGS, httpPlacesOf, serveStatus } from "./serve_health.ts";
 import { serveNode } from "./serve_node.ts";
 import { PAGE_FLAGS } from "./serve_page.ts";
+import { statusAccess } from "./status_access.ts";
 
 /** `millrace serve`: a node, or with --brokers the supervisor of several. */
 export const serveCommand: Command = {
@@ -164,7 +165,7 @@ async function serve(typed: Flags, positionals: readonly string[], terminal: Ter
     return supervise({ machine, node: plan, properties: read.properties, places, prepare, log, platform, terminal });
   }
   return serveNode(plan, platform, log, {
-    serveStatus: (status) => serveStatus(places, platform.netOf("broker"), status),
+    serveStatus: (status) => serveStatus(places, platform.netOf("broker"), status, statusAccess(config)),
     prepare,
     configWith: (place) => readConfig(flags, settings, place).config,
     listenForStop: () => new Signals(platform.clock).first,

@@ -1,7 +1,7 @@
 /** The ports of --health-port and --metrics-port. */
 import { hostname } from "node:os";
 import { serveHealth } from "../../server/net/health.ts";
-import type { Health, Readiness, TextPages } from "../../server/net/health.ts";
+import type { Health, Readiness, Restriction, TextPages } from "../../server/net/health.ts";
 import { NetError } from "../../io/net.ts";
 import type { Listener, Net } from "../../io/net.ts";
 import { UsageError } from "../../core/model/errors.ts";
@@ -10,6 +10,8 @@ import { parseAddress } from "../../core/config/member_config.ts";
 import type { HostAndPort } from "../../core/config/member_config.ts";
 import type { Flags } from "../../tools/shell/command.ts";
 import { DEFAULT_HOST } from "../../tools/shell/listener_flags.ts";
+import { viewFor } from "./status_access.ts";
+import type { Status, StatusAccess } from "./status_access.ts";
 
 export interface HttpEndpoint extends HostAndPort {
   /** The flag or setting that configured this port. */
@@ -44,16 +46,16 @@ export function addressOf(flags: Flags, flag: string, host: string): HostAndPort
   return port === undefined ? null : { host, port };
 }
 
-/** What the health port reports on: a node, or all brokers of a machine. */
-export interface Status extends Readiness {
-  health(): Health | Promise<Health>;
-  /** Null while the node is starting. */
-  metrics(): Promise<readonly Uint8Array[]> | null;
-}
-
 /** Throws UsageError. */
-export function serveStatus(places: readonly HttpEndpoint[], net: Net, status: Status): Pick<Listener, "stop"> {
-  return startHttp(places, net, () => status.health(), { "/metrics": () => status.metrics() }, status);
+export function serveStatus(
+  places: readonly HttpEndpoint[],
+  net: Net,
+  status: Status,
+  access: StatusAccess,
+): Pick<Listener, "stop"> {
+  const pages = { "/metrics": () => status.metrics(true) };
+  const restrict: Restriction = (request) => viewFor(request, status, access);
+  return startHttp(places, net, () => status.health(), pages, status, restrict);
 }
 
 export function startHttp(
@@ -62,12 +64,13 @@ export function startHttp(
   check: () => Health | Promise<Health>,
   pages: TextPages,
   readiness?: Readiness,
+  restrict?: Restriction,
 ): Pick<Listener, "stop"> {
   const listeners: Listener[] = [];
   const stop = () => listeners.forEach((listener) => listener.stop());
   for (const { flag, host, names, port } of places) {
     try {
-      listeners.push(serveHealth(net, host, port, check, pages, names, readiness));
+      listeners.push(serveHealth(net, host, port, check, pages, names, readiness, restrict));
     } catch (error) {
       stop();
       if (!(error instanceof NetError)) throw error;

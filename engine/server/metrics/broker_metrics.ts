@@ -44,19 +44,20 @@ export class BrokerMetrics {
     this.#addState(page);
     addQueues(page, broker.connections());
     addUpkeep(page, store.directoryFigures());
-    const one = () => new Allowance(this.#ofAKindMax);
+    const one = () => new Allowance(page.withNames ? this.#ofAKindMax : 0);
     const allowed = { topics: one(), partitions: one(), groups: one(), subscriptions: one(), offsets: one() };
     const tiered = one();
     if (store.tier !== null) await addTier(page, store.tier, tiered, turn);
     const ends = new PartitionEnds(store);
     await new TopicMetrics(page, store, allowed, ends).addAll(turn);
     // The coordinator takes memory, so a scrape must not create it before groups are in use.
-    if (store.image.topic(OFFSETS_TOPIC.name) !== undefined) {
+    if (page.withNames && store.image.topic(OFFSETS_TOPIC.name) !== undefined) {
       await new GroupMetrics(page, allowed, ends).addAll(broker.groups, turn);
     }
     if (store.image.topic(SHARE_STATE_TOPIC.name) !== undefined) {
       addDeadLetters(page, broker.shares.partitions);
     }
+    if (!page.withNames) return;
     const left = page.gauge("millrace_metrics_left_out", "Metrics omitted because there are too many");
     for (const [kind, { leftOut }] of Object.entries(allowed)) left.add(leftOut, { kind });
     if (store.tier !== null) left.add(tiered.leftOut, { kind: "tiered_topics" });

@@ -20,7 +20,13 @@ const UTF8 = new TextEncoder();
 
 /** A scrape in Prometheus text format 0.0.4. Samples are grouped by metric, regardless of insertion order. */
 export class Exposition {
+  /** False: the scrape must not name a topic or a group. */
+  readonly withNames: boolean;
   readonly #families: Family[] = [];
+
+  constructor(withNames = true) {
+    this.withNames = withNames;
+  }
 
   /** Declares a metric. Call it once per name, and add the samples to the result. */
   family(name: string, kind: MetricKind, help: string): Family {

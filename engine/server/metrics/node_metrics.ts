@@ -39,7 +39,8 @@ export class NodeMetrics {
   readonly #process: ProcessMetrics;
   readonly #broker: BrokerMetrics | null;
   readonly #controller: ControllerMetrics | null;
-  #page: Promise<readonly Uint8Array[]> | null = null;
+  /** The scrapes under way, by whether they have names. */
+  readonly #pages = new Map<boolean, Promise<readonly Uint8Array[]>>();
 
   constructor(node: MeasuredNode) {
     this.#node = node;
@@ -64,17 +65,16 @@ export class NodeMetrics {
   }
 
   /** Concurrent scrapes share one result, so a flood causes no extra work. */
-  page(): Promise<readonly Uint8Array[]> {
-    this.#page ??= this.#collect().finally(() => {
-      this.#page = null;
-    });
-    return this.#page;
+  page(withNames = true): Promise<readonly Uint8Array[]> {
+    const page = this.#pages.get(withNames) ?? this.#collect(withNames).finally(() => this.#pages.delete(withNames));
+    this.#pages.set(withNames, page);
+    return page;
   }
 
-  async #collect(): Promise<readonly Uint8Array[]> {
+  async #collect(withNames: boolean): Promise<readonly Uint8Array[]> {
     const { clock, directories, requests } = this.#node;
     const turn = new Turn(clock, TURN_MS);
-    const page = new Exposition();
+    const page = new Exposition(withNames);
     this.#process.addTo(page);
     addRequests(page, requests, clock.monotonicMs());
     addDisks(page, directories, clock.monotonicMs());

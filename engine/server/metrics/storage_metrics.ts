@@ -51,6 +51,7 @@ function addDiskHealth(page: Exposition, directories: readonly DirectoryFigures[
     completed.add(Math.floor(scrub.completedMs / 1000), { dir });
     repairs.add(scrub.repairs, { dir });
     ranges.add(scrub.damage.length, { dir });
+    if (!page.withNames) continue;
     for (const { partition, range, topic } of scrub.damage.slice(0, DAMAGED_RANGES_MAX)) {
       const labels = { topic, partition, first_offset: range.from, last_offset: range.to - 1 };
       bytes.add(range.endPosition - range.position, labels);

@@ -28,6 +28,16 @@ export interface Readiness {
   strict?(): Promise<readonly string[]>;
 }
 
+/** What the port tells one client. */
+export interface HealthView {
+  readonly check: () => Health | Promise<Health>;
+  readonly pages: TextPages;
+  readonly readiness: Readiness;
+}
+
+/** Gives a request another view, or refuses it. Null leaves it the whole. */
+export type Restriction = (request: HttpRequest) => HealthView | "refused" | null;
+
 export interface Health {
   readonly ok: boolean;
   /** Anything that helps to see what is wrong; JSON. */
@@ -49,6 +59,7 @@ export function serveHealth(
   pages: TextPages = {},
   names: readonly string[] = [],
   readiness: Readiness = { serving: () => andThen(check(), ({ ok }) => (ok ? [] : ["see /health"])) },
+  restrict: Restriction = () => null,
 ): Listener {
   const answer = (request: HttpRequest): HttpResponse | Promise<HttpResponse> => {
     const { method, path } = request;
@@ -57,18 +68,20 @@ export function serveHealth(
     if (isChecked && request.headers.has("host") && !isForOwnHost(request, [host, ...names])) {
       return textResponse("403 Forbidden", "unknown Host: use the address, or allow it with --page-name");
     }
+    const view = restrict(request) ?? { check, pages, readiness };
+    if (view === "refused") return textResponse("401 Unauthorized", "the token is not MILLRACE_METRICS_TOKEN");
     const isRead = method === "GET" || method === "HEAD";
     if (isRead && Object.hasOwn(pages, path)) {
-      return pages[path]!()?.then((body) =>
+      return view.pages[path]!()?.then((body) =>
         ({ status: "200 OK", headers: { "Content-Type": PLAIN_TEXT }, body })) ??
         textResponse("503 Service Unavailable", "the node is starting");
     }
-    if (isRead && path === "/livez") return andThen(readiness.live?.() ?? [], livenessResponse);
-    if (isRead && path === "/readyz") return readinessResponse(readiness, request.query);
+    if (isRead && path === "/livez") return andThen(view.readiness.live?.() ?? [], livenessResponse);
+    if (isRead && path === "/readyz") return readinessResponse(view.readiness, request.query);
     const headers = { "Content-Type": "application/json" };
     const isCheck = isRead && (path === "/health" || path === "/");
     if (!isCheck) return { status: "404 Not Found", headers, body: "" };
-    return andThen(check(), healthResponse);
+    return andThen(view.check(), healthResponse);
   };
   const limits = { connectionsMax: HEALTH_CONNECTIONS_MAX, headBytesMax: REQUEST_BYTES_MAX, bodyBytesMax: 0 };
   return serveHttp(net, { host, port, respond: answer, ...limits });

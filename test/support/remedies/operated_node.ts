@@ -6,6 +6,8 @@ import { Machine, TIMEOUT_MS } from "../node/machines.ts";
 import { Program, freePort } from "../programs/process.ts";
 import { SHORT_LIVED, fails, quoted, succeeds } from "./advice.ts";
 
+/** A secured node gives the details of its problems only for this. */
+const TOKEN = "a-token-that-is-made-up";
 const POLL_MS = 200;
 const WAIT_MS_MAX = 150_000;
 
@@ -44,7 +46,7 @@ export class OperatedNode extends Machine {
   #launch(flags: readonly string[]): Program {
     const ports = ["--health-port", String(this.healthPort), "--page-port", "off"];
     return (this.program = Program.start([...this.command, "serve", ...ports, ...this.usual, ...flags], {
-      env: SHORT_LIVED,
+      env: { ...SHORT_LIVED, MILLRACE_METRICS_TOKEN: TOKEN },
     }));
   }
 
@@ -107,7 +109,8 @@ export class OperatedNode extends Machine {
 
   /** One line for each problem in /health. */
   async problems(): Promise<string> {
-    const response = await fetch(`http://127.0.0.1:${this.healthPort}/health`);
+    const headers = { authorization: `Bearer ${TOKEN}` };
+    const response = await fetch(`http://127.0.0.1:${this.healthPort}/health`, { headers });
     const { problems } = (await response.json()) as { problems: { kind: string; path: string; reason: string }[] };
     return problems.map(({ kind, path, reason }) => `${kind} ${path}: ${reason}\n`).join("");
   }

@@ -7,7 +7,7 @@ import { releaseVersion } from "../../../io/system/version.ts";
 import { Exposition } from "../../../server/metrics/exposition.ts";
 import { PROBLEMS_TOLD_MAX } from "../../../server/net/broker_limits.ts";
 import type { Health } from "../../../server/net/health.ts";
-import type { Status } from "../serve_health.ts";
+import type { Status } from "../status_access.ts";
 import { mergeMetrics } from "./merge_metrics.ts";
 import type { Answers, Question } from "./messages.ts";
 import type { SupervisedBroker } from "./supervised_broker.ts";
@@ -36,7 +36,8 @@ interface Asked<Q extends Question> {
 export class MachineStatus implements Status {
   readonly #machine: Machine;
   readonly #clock: Clock;
-  #scrape: Promise<readonly Uint8Array[]> | null = null;
+  /** The scrapes under way, by whether they have names. */
+  readonly #scrapes = new Map<boolean, Promise<readonly Uint8Array[]>>();
 
   constructor(machine: Machine, clock: Clock) {
     this.#machine = machine;
@@ -85,10 +86,12 @@ export class MachineStatus implements Status {
     return (await this.#askAll("serving", LIVENESS_MS_MAX)).filter(({ answer }) => answer === undefined).map(absenceOf);
   }
 
-  async serving(): Promise<string[]> {
+  async serving(withNames = true): Promise<string[]> {
     if (this.#machine.phase === "stopping") return ["the node is stopping"];
+    // The error that ended a broker may name a topic.
+    const absence = withNames ? absenceOf : ({ broker }: Asked<"serving">) => `${nameOf(broker)} is not serving`;
     const reasons = (await this.#askAll("serving", PROBE_MS_MAX)).flatMap(
-      (each) => each.answer?.map((reason) => `${nameOf(each.broker)}: ${reason}`) ?? absenceOf(each),
+      (each) => each.answer?.map((reason) => `${nameOf(each.broker)}: ${reason}`) ?? absence(each),
     );
     return reasons.length === 0 && this.#machine.phase === "starting" ? ["the node is starting"] : reasons;
   }
@@ -102,12 +105,15 @@ export class MachineStatus implements Status {
   }
 
   /** Concurrent scrapes share one result. */
-  metrics(): Promise<readonly Uint8Array[]> {
-    return (this.#scrape ??= this.#collect().finally(() => (this.#scrape = null)));
+  metrics(withNames: boolean): Promise<readonly Uint8Array[]> {
+    const scrapes = this.#scrapes;
+    const scrape = scrapes.get(withNames) ?? this.#collect(withNames).finally(() => scrapes.delete(withNames));
+    scrapes.set(withNames, scrape);
+    return scrape;
   }
 
-  async #collect(): Promise<readonly Uint8Array[]> {
-    const asked = await this.#askAll("metrics", SCRAPE_MS_MAX);
+  async #collect(withNames: boolean): Promise<readonly Uint8Array[]> {
+    const asked = await this.#askAll(withNames ? "metrics" : "metricsWithoutNames", SCRAPE_MS_MAX);
     const page = new Exposition();
     const up = page.gauge("millrace_machine_broker_up", "1 for each broker of this machine that serves and responds");
     const restarts = page.counter("millrace_machine_broker_restarts_total", "Restarts of a broker by its supervisor");

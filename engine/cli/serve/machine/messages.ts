@@ -56,6 +56,7 @@ export interface Answers {
   readonly serving: readonly string[];
   readonly strict: readonly string[];
   readonly metrics: Uint8Array | null;
+  readonly metricsWithoutNames: Uint8Array | null;
   /** How many partitions the metadata assigns to the broker. Null while it starts. */
   readonly replicas: number | null;
 }

@@ -13,6 +13,7 @@ import { bytesText, counted } from "../../../tools/shell/units.ts";
 import { announce } from "../ready_lines.ts";
 import { serveStatus } from "../serve_health.ts";
 import type { HttpEndpoint } from "../serve_health.ts";
+import { statusAccess } from "../status_access.ts";
 import { Assignments } from "./assignments.ts";
 import type { MachineSettings } from "./assignments.ts";
 import type * as CountChanges from "./count_change.ts";
@@ -42,7 +43,8 @@ export interface SupervisorOptions extends MachineSettings {
 export async function supervise(options: SupervisorOptions): Promise<number> {
   const { places, platform } = options;
   const supervisor = new Supervisor(options);
-  const http = serveStatus(places, platform.netOf("broker"), new MachineStatus(supervisor, platform.clock));
+  const status = new MachineStatus(supervisor, platform.clock);
+  const http = serveStatus(places, platform.netOf("broker"), status, statusAccess(options.node.config));
   try {
     options.prepare();
     return await keepingAlive(supervisor.run(new Signals(platform.clock).first));

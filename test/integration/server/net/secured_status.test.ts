@@ -1,7 +1,7 @@
 /** The health port of a secured node tells a client without the token what is wrong, but not with which topic. */
 import { expect, test } from "bun:test";
 import { serveStatus } from "../../../../engine/cli/serve/serve_health.ts";
-import type { Status } from "../../../../engine/cli/serve/serve_health.ts";
+import type { Status } from "../../../../engine/cli/serve/status_access.ts";
 import { systemPlatform } from "../../../../engine/io/runtime/system_platform.ts";
 import { freePort } from "../../../support/programs/process.ts";
 
