@@ -80,10 +80,14 @@ external:
   tlsSecretName: ""
   # Allows external access without SASL.
   allowAnonymous: false
+  # Allows external access with SASL but without TLS, where passwords travel in the clear.
+  allowPlaintext: false
 
 metrics:
   # Adds prometheus.io/* annotations to the pods.
   annotations: true
+  # A secret with the key `token`. With tls or sasl, only a scraper that sends it gets the series of topics and groups.
+  tokenSecretName: ""
   # Needs the Prometheus Operator.
   podMonitor:
     enabled: false
@@ -100,8 +104,10 @@ registry:
   enabled: false
 
 zookeeper:
-  # The controllers serve ZooKeeper's protocol on port 2181. The tls and sasl values do not cover it.
+  # The controllers serve ZooKeeper's protocol on port 2181, without TLS. With sasl, its users log in with DIGEST-MD5.
   enabled: false
+  # Admits clients without a login, although the cluster has tls or sasl.
+  allowAnonymous: false
 
 serviceAccount:
   annotations: {}

@@ -108,9 +108,17 @@ protocol: {{ include "millrace.protocol" . | quote }}
 {{- if and .Values.tieredStorage.secretName (not .Values.tieredStorage.url) -}}
 {{- fail "tieredStorage.secretName has no effect without a store: set tieredStorage.url" -}}
 {{- end -}}
+{{- $hasZooConfig := contains "--zookeeper-config" (toJson .Values.extraArgs) -}}
+{{- $hasTls := or .Values.tls.secretName .Values.external.tlsSecretName -}}
+{{- if and .Values.zookeeper.enabled $hasTls (not (or .Values.sasl.secretName .Values.zookeeper.allowAnonymous $hasZooConfig)) -}}
+{{- fail "anybody could read and write the znodes: set sasl.secretName, or zookeeper.allowAnonymous=true" -}}
+{{- end -}}
 {{- with .Values.external -}}
 {{- if and (ne .type "None") (not $.Values.sasl.secretName) (not .allowAnonymous) -}}
 {{- fail "anybody outside Kubernetes could read and write: set sasl.secretName, or external.allowAnonymous=true" -}}
+{{- end -}}
+{{- if and (ne .type "None") (eq (include "millrace.externalProtocol" $) "SASL_PLAINTEXT") (not .allowPlaintext) -}}
+{{- fail "passwords would travel outside Kubernetes in the clear: set tls.secretName or external.tlsSecretName, or external.allowPlaintext=true" -}}
 {{- end -}}
 {{- if ne (eq .type "LoadBalancer") (not (empty .domain)) -}}
 {{- fail "external.type=LoadBalancer and external.domain go together: set both, or neither" -}}

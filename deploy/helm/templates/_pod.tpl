@@ -86,6 +86,12 @@ containers:
       {{- end }}
       {{- if .Values.zookeeper.enabled }}
       - { name: ZOOKEEPER_PORT, value: "2181" }
+      {{- if .Values.zookeeper.allowAnonymous }}
+      - { name: ALLOWS_ANONYMOUS_ZNODES, value: "true" }
+      {{- end }}
+      {{- end }}
+      {{- with .Values.metrics.tokenSecretName }}
+      - { name: MILLRACE_METRICS_TOKEN, valueFrom: { secretKeyRef: { name: {{ quote . }}, key: token } } }
       {{- end }}
       {{- with .Values.extraEnv }}{{ toYaml . | nindent 6 }}{{ end }}
     {{- with .Values.tieredStorage.secretName }}

@@ -11,6 +11,10 @@ spec:
     matchLabels: {{- include "millrace.selector" . | nindent 6 }}
   podMetricsEndpoints:
     - port: metrics
+      {{- with .Values.metrics.tokenSecretName }}
+      authorization:
+        credentials: { name: {{ quote . }}, key: token }
+      {{- end }}
       relabelings:
         # The dashboard and the alerts select jobs whose names start with "millrace".
         - { targetLabel: job, replacement: "millrace-{{ .Release.Namespace }}-{{ .Release.Name }}" }
