@@ -1,4 +1,4 @@
-/** An empty file marks a data directory as secured, so that a start which misses the settings does not open it to all. */
+/** An empty file marks a data directory as secured, so that a start without its settings does not open it to all. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
@@ -9,7 +9,7 @@ import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts
 import { DEFAULT_DIRECTORY, SECURED_FILE } from "../../storage/log/directory_names.ts";
 import { systemReason } from "../../tools/shell/system_reason.ts";
 
-/** Does nothing before the directory is formatted. A failure only warns, because a full disk must not prevent a start. */
+/** Does nothing before the directory is formatted. A failure only warns: a full disk must not prevent a start. */
 export function markSecured(dir: string, warn: (text: string) => void): void {
   const path = join(dir, SECURED_FILE);
   if (existsSync(path) || !existsSync(join(dir, META_PROPERTIES_FILE))) return;

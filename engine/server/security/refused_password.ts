@@ -3,7 +3,7 @@ import type { ScramCredential } from "./sasl_exchange.ts";
 
 type HashName = Parameters<typeof saltedPassword>[0];
 
-/** Returns whether a stored credential has `password`. Each costs one key derivation, however often its user logs in. */
+/** Returns whether a stored credential has `password`. The key is derived once per credential, not per login. */
 export function passwordTest(hash: HashName, password: string): (credential: ScramCredential) => boolean {
   const known = new Map<string, boolean>();
   return ({ iterations, salt, storedKey }) => {

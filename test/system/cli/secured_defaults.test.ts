@@ -8,6 +8,7 @@ import { USERS, connectAt, credentials } from "../../support/broker/secured.ts";
 import { MAIN, printed } from "../../support/cli/harness.ts";
 import { Program, freePort, mustRun } from "../../support/programs/process.ts";
 import { SERVER_ENTRY } from "../../support/programs/server_entry.ts";
+import { untilMatch } from "../../support/remedies/operated_node.ts";
 import { ZooClient } from "../../support/zookeeper/client.ts";
 
 const TIMEOUT_MS = 180_000;
@@ -54,7 +55,8 @@ test(
     const client = fileOf("security.protocol=SASL_PLAINTEXT", ...login);
     const at = ["--topic", "merger", "-b", `127.0.0.1:${port}`, "--command-config", client];
     await mustRun([process.execPath, MAIN, "produce", ...at], { input: "one\n" });
-    await mustRun([process.execPath, MAIN, "consume", ...at, "--group", "layoffs", "--from-beginning", "--exit-at-end"]);
+    const reading = ["--group", "layoffs", "--from-beginning", "--exit-at-end"];
+    await mustRun([process.execPath, MAIN, "consume", ...at, ...reading]);
     const get = (path: string, headers: Record<string, string> = {}): Promise<Response> =>
       fetch(`http://127.0.0.1:${metricsPort}${path}`, { headers });
 
@@ -81,11 +83,13 @@ test(
 
     const errorWith = async (...settings: string[]): Promise<number> => {
       const node = await serve([...flags, "--zookeeper-config", fileOf(...settings)]);
-      const client = await ZooClient.connect(zooPort);
-      const { error } = await client.read(Op.EXISTS, "/");
-      client.drop();
+      // The port may open after the ready line.
+      const error = await untilMatch(async () => {
+        const client = await ZooClient.connect(zooPort);
+        return String((await client.read(Op.EXISTS, "/").finally(() => client.drop())).error);
+      }, /\d/);
       await node.stop();
-      return error;
+      return Number(error);
     };
     expect(await errorWith(users, "sessionRequireClientSASLAuth=true")).toBe(ZkError.SASL_REQUIRED);
     expect(await errorWith("sessionRequireClientSASLAuth=false")).toBe(ZkError.OK);

@@ -1,21 +1,22 @@
 /** Millrace's own tagged fields need a right on the cluster. The client is User:ANONYMOUS. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
 import { Operation, ResourceType } from "../../../../engine/core/model/acl.ts";
 import type { Acl } from "../../../../engine/core/model/acl.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { createTopicsRequest, createTopicsResponse } from "../../../../engine/core/wire/api/19_create_topics.ts";
-import {
-  describeClusterRequest,
-  describeClusterResponse,
-} from "../../../../engine/core/wire/api/60_describe_cluster.ts";
 import { SystemRandom } from "../../../../engine/io/random.ts";
+import type { Guarded } from "../../../../engine/server/kafka/access/guard.ts";
+import { ACCESS } from "../../../../engine/server/kafka/access/table.ts";
 import { planAclCreation } from "../../../../engine/server/security/acls.ts";
+import type { Need } from "../../../../engine/server/security/authorizer.ts";
+import { DESCRIBE_CLUSTER } from "../../../../engine/server/security/needs.ts";
 import { startTestBroker } from "../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../support/broker/harness.ts";
 
 let broker: TestBroker;
 beforeAll(async () => {
-  broker = await startTestBroker({ properties: { authorizer: "acl", "machine.name": "rack-7" } });
+  broker = await startTestBroker({ properties: { authorizer: "acl" } });
 });
 afterAll(() => broker.stop());
 
@@ -32,13 +33,20 @@ async function allowOnCluster(operation: Operation): Promise<void> {
   await broker.store.change((context) => planAclCreation(context, [acl]));
 }
 
-test("DescribeCluster names the machines only to a user who may describe the cluster", async () => {
-  const client = await broker.connect();
-  const call = { request: describeClusterRequest, response: describeClusterResponse };
-  const request = { includeClusterAuthorizedOperations: false };
-  expect(await client.call(call, request)).toMatchObject({ brokers: [{ brokerId: 1 }], machines: [] });
-  await allowOnCluster(Operation.DESCRIBE);
-  expect((await client.call(call, request)).machines).toEqual([{ brokerId: 1, name: "rack-7" }]);
+test("DescribeCluster has its tags only for a user who may describe the cluster", async () => {
+  // A single node has no machines to name, so the handler's response is given.
+  const whole = {
+    brokers: [{ brokerId: 1 }],
+    storeId: new SystemRandom().uuid(),
+    machines: [{ brokerId: 1, name: "rack-7" }],
+    furtherBrokers: [{ brokerId: 2, firstId: 1 }],
+  };
+  const seenWith = (...granted: Need[]): Promise<unknown> => {
+    const guarded = { rights: { has: (need: Need) => granted.includes(need) }, go: () => Promise.resolve(whole) };
+    return ACCESS.DescribeCluster({}, guarded as unknown as Guarded<unknown, unknown>);
+  };
+  expect(await seenWith()).toEqual({ ...whole, storeId: ZERO_UUID, machines: [], furtherBrokers: [] });
+  expect(await seenWith(DESCRIBE_CLUSTER)).toEqual(whole);
 });
 
 test("a user who may create topics needs ClusterAction to recover one", async () => {
