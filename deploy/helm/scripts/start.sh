@@ -50,6 +50,18 @@ fi
   fi
 } >/run/millrace/server.properties
 
+if ((id < CONTROLLERS)) && [[ -n ${ZOOKEEPER_PORT:-} && $* != *--zookeeper-config* ]]; then
+  if [[ -n ${ALLOWS_ANONYMOUS_ZNODES:-} ]]; then
+    echo sessionRequireClientSASLAuth=false
+  elif [[ -n $login ]]; then
+    # A JAAS file has one level of escapes less than a properties file.
+    echo "Server { org.apache.zookeeper.server.auth.DigestLoginModule required$users; };" |
+      sed 's/\\\\/\\/g' >/run/millrace/zoo.jaas
+    printf '%s\n' java.security.auth.login.config=/run/millrace/zoo.jaas sessionRequireClientSASLAuth=true
+  fi >/run/millrace/zoo.cfg
+  [[ ! -s /run/millrace/zoo.cfg ]] || set -- "$@" --zookeeper-config /run/millrace/zoo.cfg
+fi
+
 if [[ $(</etc/millrace/config/maintenance) == *" $id "* ]]; then
   echo "millrace: this pod is in maintenance, and starts no node"
   BUN_BE_BUN=1 exec millrace -e 'process.on("SIGTERM", () => process.exit());
