@@ -4,11 +4,32 @@
  *   bun test/system/promises/embedding.ts DIR
  */
 import {
-  AppendAborted, DataDirectoryError, DiskFault, EmbeddedLog, KafkaError, openLog, startBroker, UsageError,
+  AppendAborted,
+  DataDirectoryError,
+  DiskFault,
+  EmbeddedLog,
+  KafkaError,
+  openLog,
+  startBroker,
+  UsageError,
 } from "millrace";
 import type {
-  AppendOptions, BrokerAddress, CodecName, DirectoryOptions, EmbeddedBroker, EmbeddedHeader, EmbeddedRecord, FlushMode,
-  LogFields, Logger, OpenLogOptions, ReadOptions, RecordHeader, StartBrokerOptions, StoredBatch, StoredRecord,
+  AppendOptions,
+  BrokerAddress,
+  CodecName,
+  DirectoryOptions,
+  EmbeddedBroker,
+  EmbeddedHeader,
+  EmbeddedRecord,
+  FlushMode,
+  LogFields,
+  Logger,
+  OpenLogOptions,
+  ReadOptions,
+  RecordHeader,
+  StartBrokerOptions,
+  StoredBatch,
+  StoredRecord,
 } from "millrace";
 
 function check(isSo: boolean, what: string): asserts isSo {
@@ -16,7 +37,10 @@ function check(isSo: boolean, what: string): asserts isSo {
 }
 
 async function rejection(promise: Promise<unknown>): Promise<unknown> {
-  return promise.then(() => null, (error: unknown) => error);
+  return promise.then(
+    () => null,
+    (error: unknown) => error,
+  );
 }
 
 async function all<Item>(items: AsyncGenerator<Item, void, undefined>): Promise<Item[]> {
@@ -42,7 +66,9 @@ async function write(log: EmbeddedLog): Promise<void> {
   check(log instanceof EmbeddedLog, "a log is an EmbeddedLog");
   check(log.topic === "events" && log.partition === 1, "topic and partition");
   const headers: readonly EmbeddedHeader[] = [
-    { key: "a", value: "b" }, { key: "bytes", value: new Uint8Array([65]) }, { key: "none", value: null },
+    { key: "a", value: "b" },
+    { key: "bytes", value: new Uint8Array([65]) },
+    { key: "none", value: null },
   ];
   const record: EmbeddedRecord = { key: "key", value: "value", headers, timestamp: 1_000 };
   const first: number = await log.append(record);
@@ -64,17 +90,27 @@ async function write(log: EmbeddedLog): Promise<void> {
 
 async function read(log: EmbeddedLog): Promise<void> {
   const options: ReadOptions = {
-    from: 0, maxBytes: 100, onOutOfRange: "error", isolation: "committed", signal: new AbortController().signal,
+    from: 0,
+    maxBytes: 100,
+    onOutOfRange: "error",
+    isolation: "committed",
+    signal: new AbortController().signal,
   };
   const records: StoredRecord[] = await all(log.read(options));
   check(records.length === 11, "read gives every record");
   const { headers, key, offset, timestamp, value } = records[0]!;
-  check(offset === 0 && timestamp === 1_000 && text(key) === "key" && text(value) === "value", "the fields of a record");
+  check(
+    offset === 0 && timestamp === 1_000 && text(key) === "key" && text(value) === "value",
+    "the fields of a record",
+  );
   check(new AppendAborted(offset, "why").baseOffset === offset, "an error with the offset of what was written");
   const header: RecordHeader = headers[0]!;
   check(header.key === "a" && text(header.value) === "b" && headers[2]!.value === null, "its headers");
   check((await all(log.read())).length === 11, "read without options");
-  check((await all(log.read({ from: 99, onOutOfRange: "earliest", isolation: "uncommitted" }))).length === 11, "earliest");
+  check(
+    (await all(log.read({ from: 99, onOutOfRange: "earliest", isolation: "uncommitted" }))).length === 11,
+    "earliest",
+  );
   const outside = await rejection(all(log.read({ from: 99 })));
   check(outside instanceof KafkaError && outside.code === "OFFSET_OUT_OF_RANGE", "an offset that is not there");
   check(outside.errorCode === 1, "its number");
@@ -97,7 +133,7 @@ async function read(log: EmbeddedLog): Promise<void> {
     leavingBatches.abort();
   }
   const found: number | null = await log.offsetForTimestamp(1_500);
-  check(found === 1 && await log.offsetForTimestamp(9_000) === null, "offsetForTimestamp");
+  check(found === 1 && (await log.offsetForTimestamp(9_000)) === null, "offsetForTimestamp");
 }
 
 async function serve(): Promise<void> {
@@ -123,7 +159,10 @@ async function fail(): Promise<void> {
   const fault = new DiskFault("write", "/srv/log", "EIO", cause);
   check(fault instanceof KafkaError && fault.code === "KAFKA_STORAGE_ERROR" && fault.errorCode === 56, "DiskFault");
   check(fault.stage === "write" && fault.path === "/srv/log" && fault.systemCode === "EIO", "its fields");
-  check(new KafkaError(3, "message", cause).cause === cause && new UsageError("message").message === "message", "errors");
+  check(
+    new KafkaError(3, "message", cause).cause === cause && new UsageError("message").message === "message",
+    "errors",
+  );
   check(new DataDirectoryError("LOCKED", "message", cause).code === "LOCKED", "LOCKED");
 }
 

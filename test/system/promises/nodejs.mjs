@@ -10,7 +10,16 @@ import process from "node:process";
 import { isDeepStrictEqual } from "node:util";
 
 const EXPORTS = {
-  "millrace": ["AppendAborted", "DataDirectoryError", "DiskFault", "EmbeddedLog", "KafkaError", "UsageError", "openLog", "startBroker"],
+  millrace: [
+    "AppendAborted",
+    "DataDirectoryError",
+    "DiskFault",
+    "EmbeddedLog",
+    "KafkaError",
+    "UsageError",
+    "openLog",
+    "startBroker",
+  ],
   "millrace/testing": ["testBroker"],
 };
 

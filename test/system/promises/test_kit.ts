@@ -7,8 +7,17 @@ import { openLog } from "millrace";
 import type { Position, StoredRecord } from "millrace";
 import { testBroker } from "millrace/testing";
 import type {
-  ErrorName, FaultOptions, LostAnswerOptions, ReadRecord, RecordsOptions, TestBroker, TestBrokerOptions, TestClock, TestRecord,
-  TestTopic, TestTopics,
+  ErrorName,
+  FaultOptions,
+  LostAnswerOptions,
+  ReadRecord,
+  RecordsOptions,
+  TestBroker,
+  TestBrokerOptions,
+  TestClock,
+  TestRecord,
+  TestTopic,
+  TestTopics,
 } from "millrace/testing";
 
 function same(found: unknown, expected: unknown, what: string): void {
@@ -20,7 +29,11 @@ function same(found: unknown, expected: unknown, what: string): void {
   await log.append([{ value: "a" }, { value: "b" }, { value: "c" }]);
   const many: StoredRecord[] = [];
   for await (const records of log.readMany({ from: 1 })) many.push(...records);
-  same(many.map(({ offset }) => offset), [1, 2], "readMany");
+  same(
+    many.map(({ offset }) => offset),
+    [1, 2],
+    "readMany",
+  );
   for await (const records of log.followMany({ from: 2 })) {
     same(records[0]!.offset, 2, "followMany");
     break;
@@ -32,19 +45,33 @@ function same(found: unknown, expected: unknown, what: string): void {
 }
 
 const NOW = Date.UTC(2030, 0, 1);
-const full: TestRecord = { key: "k", value: new Uint8Array([104, 105]), headers: { h: "1", none: null }, timestamp: NOW, partition: 1 };
+const full: TestRecord = {
+  key: "k",
+  value: new Uint8Array([104, 105]),
+  headers: { h: "1", none: null },
+  timestamp: NOW,
+  partition: 1,
+};
 const described: TestTopic = { partitions: 2, config: { "retention.ms": -1 }, records: [full] };
 const topics: TestTopics = { counted: 3, listed: ["one"], described };
 const ignore = (): void => {};
 const options: TestBrokerOptions = {
-  topics, brokers: 2, port: 0, now: new Date(NOW), properties: { "num.partitions": 1 },
+  topics,
+  brokers: 2,
+  port: 0,
+  now: new Date(NOW),
+  properties: { "num.partitions": 1 },
   logger: { debug: ignore, info: ignore, warn: ignore, error: ignore },
 };
 const broker: TestBroker = await testBroker(options);
 same(broker.brokers.join(), broker.bootstrapServers, "bootstrapServers");
 const reading: RecordsOptions = { isolation: "uncommitted", encoding: "utf8" };
 const read: ReadRecord[] = await broker.records("described", reading);
-same(read, [{ partition: 1, offset: 0, timestamp: NOW, key: "k", value: "hi", headers: { h: "1", none: null } }], "a record");
+same(
+  read,
+  [{ partition: 1, offset: 0, timestamp: NOW, key: "k", value: "hi", headers: { h: "1", none: null } }],
+  "a record",
+);
 await broker.createTopics({ later: 1 });
 await broker.produce("later", ["hi"]);
 same((await broker.records("later", { encoding: "hex" }))[0]!.value, "6869", "hex");
