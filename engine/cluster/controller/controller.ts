@@ -459,8 +459,8 @@ export class Controller {
 
   /**
    * Fences a broker that probes since `sinceMs` have found dead. Resolves to false if a heartbeat arrived meanwhile, or
-   * if the broker is a partition's last ISR member or holds its ack lease. It keeps such partitions until its session expires, but leaves the
-   * other ISRs at once.
+   * if the broker is a partition's last ISR member or holds its ack lease. It keeps such partitions until its session
+   * expires, but leaves the other ISRs at once.
    */
   async declareDead(brokerId: number, epoch: number, sinceMs: MonotonicMs): Promise<boolean> {
     const isSilent = (): boolean =>

@@ -24,7 +24,7 @@ const RECALL_HEARTBEATS = 3;
  * LeaseRecalls: the ack leases for which a handover waits. A handover that is planned again renews its recall, so they
  * are kept only in memory, and one that nobody needs any more lapses.
  *
- *   a handover is postponed -> the heartbeat response recalls the lease -> followers catch up -> lease returned -> handover
+ *   handover postponed -> recall in heartbeat responses -> followers catch up -> lease returned -> handover
  *
  * Owner: one Controller. Concurrency: none. Errors: none.
  */

@@ -35,7 +35,7 @@ export function* leadsIrreplaceably(view: ClusterView, brokerId: number): Search
   return yield* somePartition(view, (partition, topic) => isIrreplaceable(view, topic, partition, brokerId));
 }
 
-/** Whether some partition cannot do without a broker that may only be slow: see `leadsIrreplaceably` and `quickIsrMin`. */
+/** Whether some partition needs a broker that may only be slow: as its leader, or for the majority in its ISR. */
 export function isIndispensable(view: ClusterView, brokerId: number): Search<boolean> {
   return somePartition(view, (partition, topic) => {
     if (!partition.isr.includes(brokerId)) return false;

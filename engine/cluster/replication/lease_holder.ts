@@ -39,7 +39,7 @@ interface TopicLease {
 const IDLE_MS = 30_000;
 const IDLE_REVIEW_MS = 1_000;
 const DRAIN_REVIEW_MS = 25;
-/** A broker that gives up all partitions waits this long for a silent follower. Container engines kill it after 10 s. */
+/** A suspended holder waits this long for a silent follower. Container engines kill it after 10 s. */
 const DRAIN_SILENCE_MS = 4_000;
 /** And this long for one that makes progress. The controlled shutdown as a whole has 30 s. */
 const DRAIN_MS_MAX = 20_000;
@@ -201,8 +201,8 @@ export class LeaseHolder implements AckLeases {
   }
 
   /**
-   * Forgets the partitions that need the lease no longer, and returns whether all ISR members have the records. A leader
-   * that is alone in its ISR keeps the lease for what is uncommitted, so that an eligible replica waits for its return.
+   * Forgets the partitions that need the lease no longer, and returns whether all ISR members have the records.
+   * A leader that is alone in its ISR keeps the lease for what is uncommitted, so that elections wait for its return.
    */
   #drain({ acked }: TopicLease, nowMs: number): boolean {
     let isDrained = true;

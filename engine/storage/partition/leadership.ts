@@ -120,7 +120,7 @@ export interface Removal {
  *  E1  the high watermark never decreases, and does not advance while fewer than `minIsr` are in sync (KIP-966)
  *  E2  a replica proposed to join or leave the ISR counts as a member until the
  *      controller refuses or the metadata has the change
- *  E3  a follower joins only after reaching the high watermark, the beginning of this epoch, and what `requireOfIsr` asks
+ *  E3  a follower joins only after reaching the high watermark, the start of this epoch and `requireOfIsr`
  *  E4  a follower that has stopped fetching, or makes no progress, does not join
  *  E5  avoiding a broker never leaves fewer than a majority of the replicas, or than `minIsr`, in the ISR
  *  E6  once commits have gone ahead without a follower, they wait for it again only after it has caught up
