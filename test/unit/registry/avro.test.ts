@@ -63,6 +63,28 @@ test.each([
   expect(problemTypes(avro(reader), avro(writer))).toEqual(types);
 });
 
+const decimal = (precision: number, scale: number) => ({ type: "bytes", logicalType: "decimal", precision, scale });
+const fixedDecimal = (scale: number) => ({ ...decimal(9, scale), type: "fixed", name: "F", size: 8 });
+const long = (logicalType: string) => ({ type: "long", logicalType });
+const [MILLIS, MICROS] = [long("timestamp-millis"), long("timestamp-micros")];
+
+test.each<[string, unknown, unknown, string[]]>([
+  ["another scale", decimal(9, 2), decimal(9, 4), ["TYPE_MISMATCH"]],
+  ["another scale of a fixed", fixedDecimal(2), fixedDecimal(4), ["TYPE_MISMATCH"]],
+  ["a lower precision", decimal(9, 2), decimal(5, 2), ["TYPE_MISMATCH"]],
+  ["another unit", MILLIS, MICROS, ["TYPE_MISMATCH"]],
+  ["another unit in a wider type", { type: "int", logicalType: "time-millis" }, long("time-micros"), ["TYPE_MISMATCH"]],
+  ["another unit in a union", ["null", MILLIS], ["null", MICROS], ["TYPE_MISMATCH"]],
+  ["another unit in the branch that Avro prefers", MILLIS, ["double", MICROS], ["TYPE_MISMATCH"]],
+  ["a higher precision", decimal(5, 2), decimal(9, 2), []],
+  ["the same unit in a union", MILLIS, ["null", MILLIS], []],
+  ["a first logical type", '"long"', MILLIS, []],
+  ["no logical type any more", MILLIS, '"long"', []],
+  ["a logical type that Avro ignores", long("ours"), long("theirs"), []],
+])("Avro logical types: %s", (_, writer, reader, types) => {
+  expect(problemTypes(avro(reader), avro(writer))).toEqual(types);
+});
+
 describe("Avro data", () => {
   test.each([
     ['"long"', "-9223372036854775808", "ffffffffffffffffff01"],
