@@ -1,6 +1,7 @@
-/** Avro's schema resolution, with the verdicts of Apache Avro's `SchemaCompatibility`. */
+/** Avro's schema resolution, with the verdicts of Apache Avro's `SchemaCompatibility`, and logical types. */
 import { Budget, PROBLEMS_MAX } from "../limits.ts";
 import { problem } from "../problem.ts";
+import { misreading } from "./logical_types.ts";
 import { type AvroType, type EnumType, isNamed, type NamedType, type RecordType, typeName } from "./types.ts";
 
 /** The writer's types that each reader's type accepts besides itself. */
@@ -41,6 +42,8 @@ class Resolution {
       return findings;
     }
     if (reader.kind === "union") return this.#compareBranches(reader.branches, writer, depth);
+    const misread = misreading(reader, writer);
+    if (misread !== null) return found("TYPE_MISMATCH", misread);
     if (reader.kind !== writer.kind) {
       if (PROMOTIONS[reader.kind]?.includes(writer.kind)) return NONE;
       return found("TYPE_MISMATCH", `the reader's ${typeName(reader)} cannot read the writer's ${typeName(writer)}`);
@@ -59,6 +62,12 @@ class Resolution {
 
   #compareBranches(branches: readonly AvroType[], writer: AvroType, depth: number): readonly Finding[] {
     this.#budget.spend(branches.length / 4);
+    // Avro takes the branch of the writer's own type, or else the first promotion, whatever its logical type is.
+    const taken =
+      branches.find((branch) => typeName(branch) === typeName(writer)) ??
+      branches.find(({ kind }) => PROMOTIONS[kind]?.includes(writer.kind));
+    const misread = taken === undefined ? null : misreading(taken, writer);
+    if (misread !== null) return found("TYPE_MISMATCH", misread);
     let closest = NONE;
     for (const branch of branches) {
       if (isNamed(branch) && !(isNamed(writer) && namesMatch(branch, writer))) continue;

@@ -118,18 +118,41 @@ function decimal(precision: number, scale: number, size: number | undefined): Te
 }
 
 export function bytesFormOf(type: AvroType): TextForm<Uint8Array> | undefined {
-  if (type.kind !== "bytes" && type.kind !== "fixed") return undefined;
   const size = type.kind === "fixed" ? type.size : undefined;
-  const name = type.attributes.get("logicalType");
-  if (name === "uuid" && size === 16) return UUID;
-  if (name !== "decimal" || size === 0 || (size ?? 0) > DECIMAL_BYTES_MAX) return undefined;
+  if (type.kind === "fixed" && size === 16 && type.attributes.get("logicalType") === "uuid") return UUID;
+  const digits = decimalDigitsOf(type);
+  if (digits === undefined || (size ?? 0) > DECIMAL_BYTES_MAX || digits.scale > DIGITS_MAX / 2) return undefined;
+  return decimal(digits.precision, digits.scale, size);
+}
+
+function decimalDigitsOf(type: AvroType): { precision: number; scale: number } | undefined {
+  if (type.kind !== "bytes" && type.kind !== "fixed") return undefined;
+  if (type.attributes.get("logicalType") !== "decimal" || (type.kind === "fixed" && type.size === 0)) return undefined;
   const [precision, scale] = ["precision", "scale"].map((key) => {
     const value = type.attributes.get(key);
     return value instanceof JsonNumber && value.isIntegerLiteral ? value.value : 0;
   }) as [number, number];
-  return precision > 0 && scale >= 0 && scale <= Math.min(precision, DIGITS_MAX / 2)
-    ? decimal(precision, scale, size)
-    : undefined;
+  return precision > 0 && scale >= 0 && scale <= precision ? { precision, scale } : undefined;
+}
+
+const OTHER_LOGICAL_TYPES = new Set(["string uuid", "fixed uuid", "fixed duration", "bytes big-decimal"]);
+
+/** What the values of a logical type stand for. */
+function meaningOf(type: AvroType): string | undefined {
+  const name = type.kind === "union" ? undefined : type.attributes.get("logicalType");
+  if (typeof name !== "string" || name.length >= 32) return undefined;
+  const digits = decimalDigitsOf(type);
+  if (digits !== undefined) return `decimal of scale ${digits.scale}`;
+  return timeFormOf(type) !== undefined || OTHER_LOGICAL_TYPES.has(`${type.kind} ${name}`) ? name : undefined;
+}
+
+/** Why the reader would get other values than were written, or null. Resolution converts no logical type. */
+export function misreading(reader: AvroType, writer: AvroType): string | null {
+  const [read, written] = [meaningOf(reader), meaningOf(writer)];
+  if (read === undefined || written === undefined) return null;
+  if (read !== written) return `the reader's ${read} would misread the writer's ${written}`;
+  const [kept, needed] = [decimalDigitsOf(reader)?.precision ?? 0, decimalDigitsOf(writer)?.precision ?? 0];
+  return kept < needed ? `the reader's decimal has a precision of ${kept}, the writer's of ${needed}` : null;
 }
 
 function hexOf(bytes: Uint8Array): string {

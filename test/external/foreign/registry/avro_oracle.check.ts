@@ -46,6 +46,11 @@ function textOrError(text: string): string {
   }
 }
 
+/** Avro's check ignores logical types, and ours compares them only if both sides have one. */
+function withoutLogicalTypes(text: string): string {
+  return text.replaceAll('"logicalType"', '"ignored"');
+}
+
 /** Shows the shortest differences, which are the easiest to understand. */
 function expectNone(differences: string[]): void {
   const shortest = differences.sort((one, other) => one.length - other.length).slice(0, 5);
@@ -72,7 +77,8 @@ describe.skipIf(WHY_NOT !== null)(`Apache Avro agrees (MILLRACE_SEED=${SEED})`, 
       const asked = ask(pairs.map((pair) => ["pair", ...pair]));
       const verdicts = pairs.map(([reader, writer]) => {
         const schema = avro(reader);
-        return `${schema.problemsReading(avro(writer)).length === 0 ? "" : "IN"}COMPATIBLE\t${schema.text}`;
+        const plain = reader.includes("logicalType") ? avro(withoutLogicalTypes(reader)) : schema;
+        return `${plain.problemsReading(avro(writer)).length === 0 ? "" : "IN"}COMPATIBLE\t${schema.text}`;
       });
       const answers = await asked;
       expectNone(
