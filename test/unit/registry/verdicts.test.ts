@@ -40,6 +40,72 @@ test.each<[string, object, object, boolean]>([
   expect(jsonSchema(reader).problemsReading(jsonSchema(writer)).length === 0).toBe(isCompatible);
 });
 
+const [DATE, NULL] = [{ ...TEXT, format: "date" }, { type: "null" }];
+const SHORT = { ...TEXT, maxLength: 3 };
+const needing = (name: string, more = {}) => ({ type: "object", properties: { [name]: TEXT }, required: [name], ...more });
+const only = (name: string, more = {}) => closed({ [name]: TEXT, ...more }, { required: [name] });
+const pet = (kind: string) => ({ type: "object", properties: { kind: { ...TEXT, const: kind, default: kind } } });
+const OVERLAPPING = { oneOf: [needing("a"), needing("b")] };
+
+test.each<[string, object, object, boolean]>([
+  ["a new format", TEXT!, DATE, false],
+  ["another format", DATE, { ...TEXT, format: "uuid" }, false],
+  ["another format without a type", { format: "date" }, { format: "uuid" }, false],
+  ["the same format without a type", { format: "date" }, { format: "date" }, true],
+  ["a format less", DATE, TEXT!, true],
+  ["a format that becomes nullable", DATE, { ...DATE, type: ["string", "null"] }, true],
+  ["a format of a number", INTEGER!, { ...INTEGER, format: "int64" }, true],
+  ["a new contains", { type: "array" }, { type: "array", contains: TEXT }, false],
+  ["a narrower contains", { contains: NUMBER }, { contains: INTEGER }, false],
+  ["a wider contains", { contains: INTEGER }, { contains: NUMBER }, true],
+  ["a higher minContains", { contains: TEXT }, { contains: TEXT, minContains: 2 }, false],
+  ["more to count for maxContains", { contains: INTEGER, maxContains: 1 }, { contains: NUMBER, maxContains: 1 }, false],
+  ["a higher maxContains", { contains: TEXT, maxContains: 1 }, { contains: TEXT, maxContains: 2 }, true],
+  ["new propertyNames", { type: "object" }, { type: "object", propertyNames: SHORT }, false],
+  ["propertyNames that allow every name", { type: "object" }, { type: "object", propertyNames: TEXT }, true],
+  ["wider propertyNames", { propertyNames: SHORT }, { propertyNames: { maxLength: 4 } }, true],
+  ["another if", { if: SHORT, then: DATE }, { if: TEXT, then: DATE }, false],
+  ["a narrower then", { if: TEXT, then: TEXT }, { if: TEXT, then: SHORT }, false],
+  ["a new else", { if: TEXT, then: SHORT }, { if: TEXT, then: SHORT, else: NUMBER }, false],
+  ["a wider then", { if: TEXT, then: SHORT }, { if: { ...TEXT, title: "T" }, then: TEXT }, true],
+  ["a required property that is not declared", { required: ["a"] }, { required: ["a", "b"] }, false],
+  ["a oneOf branch that overlaps", { oneOf: [TEXT, INTEGER] }, { oneOf: [TEXT, INTEGER, NUMBER] }, false],
+  ["a oneOf around a type that overlaps", INTEGER!, { oneOf: [INTEGER, NUMBER] }, false],
+  ["a oneOf branch that widens into another", { oneOf: [SHORT, DATE] }, { oneOf: [TEXT, DATE] }, false],
+  ["an open object more in a oneOf", OVERLAPPING, { oneOf: [...OVERLAPPING.oneOf, needing("c")] }, false],
+  ["another type beside branches that overlap", OVERLAPPING, { oneOf: [NULL, ...OVERLAPPING.oneOf] }, true],
+  ["branches that overlap and become nullable", OVERLAPPING, { anyOf: [OVERLAPPING, NULL] }, true],
+  ["unchanged nullable branches that overlap", { oneOf: [NULL, OVERLAPPING] }, { oneOf: [NULL, OVERLAPPING] }, true],
+  ["a closed object more", { oneOf: [only("a"), only("b")] }, { oneOf: [only("a"), only("b"), only("c")] }, true],
+  ["a property more in a branch", { oneOf: [only("a"), only("b")] }, { oneOf: [only("a", { c: TEXT }), only("b")] }, true],
+  ["a discriminator with a default", { oneOf: ["a", "b"].map(pet) }, { oneOf: ["a", "b", "c"].map(pet) }, true],
+  ["a constant more", { oneOf: [NULL, { const: "a" }] }, { oneOf: [NULL, { const: "a" }, { const: "b" }] }, true],
+])("JSON Schema: %s", (_, writer, reader, isCompatible) => {
+  expect(jsonSchema(reader).problemsReading(jsonSchema(writer)).length === 0).toBe(isCompatible);
+});
+
+test("LENIENT lets a oneOf gain an open object, but no type that overlaps", () => {
+  const passes = (branches: unknown[], added: unknown) =>
+    jsonSchema({ oneOf: [...branches, added] }).problemsReading(jsonSchema({ oneOf: branches }), "LENIENT").length === 0;
+  expect([passes(OVERLAPPING.oneOf, needing("c")), passes([TEXT, INTEGER], NUMBER)]).toEqual([true, false]);
+});
+
+test.each([
+  [{ $dynamicAnchor: "node" }, { $dynamicRef: "#node" }],
+  [{ $recursiveAnchor: true }, { $recursiveRef: "#" }],
+])("the outermost %j is the target of %j", (anchor, ref) => {
+  const draft = { $schema: "https://json-schema.org/draft/2020-12/schema" };
+  const references = { tree: sourceOf("JSON", { ...draft, ...anchor, properties: { child: ref } }) };
+  const named = { ...draft, ...anchor, $ref: "tree", required: ["name"] };
+  const schema = jsonSchema(named, references);
+  expect(schema.decode(schema.encode('{"name":1,"child":{"name":2}}'))).toBe('{"name":1,"child":{"name":2}}');
+  expect(() => schema.encode('{"name":1,"child":{}}')).toThrow("child.name: the property is required");
+  expect(schema.problemsReading(jsonSchema(named, references))).toEqual([]);
+  const indirect = jsonSchema({ $ref: "named" }, { named: sourceOf("JSON", named, references) });
+  expect(() => indirect.encode('{"name":1,"child":{}}')).toThrow("declare its anchor");
+  expect(() => indirect.problemsReading(indirect)).toThrow("declare its anchor");
+});
+
 test("LENIENT still refuses another type and a new required property", () => {
   const passes = (reader: object) =>
     jsonSchema(reader).problemsReading(jsonSchema({ properties: { a: TEXT } }), "LENIENT").length === 0;
