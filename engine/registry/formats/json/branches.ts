@@ -50,7 +50,7 @@ function* featuresOf(term: Term, path: string, level: number, budget: Budget): G
 }
 
 /** Some of the shapes that every value of the term matches. */
-function conditionsOf(term: Term, budget: Budget, level = 0): Shape[] {
+export function conditionsOf(term: Term, budget: Budget, level = 0): Shape[] {
   const shape = shapeOf(term, budget);
   if (shape.kind !== "intersection" || level === LEVELS_SEARCHED) return [shape];
   return shape.terms.flatMap((each) => conditionsOf(each, budget, level + 1));

@@ -2,11 +2,13 @@
 import { Budget, PROBLEMS_MAX } from "../limits.ts";
 import { problem } from "../problem.ts";
 import { tightenedBounds } from "./bound_changes.ts";
-import type { JsonType, Node } from "./node.ts";
+import { Equality } from "./equality.ts";
+import { hasDefault, type JsonType, type Node } from "./node.ts";
+import { Overlap } from "./overlap.ts";
 import { PatternMatcher } from "./patterns.ts";
 import { type Shape, shapeOf, type Term } from "./shapes.ts";
 import type { Policy } from "../schema.ts";
-import { areDisjoint, BranchIndex } from "./branches.ts";
+import { BranchIndex, conditionsOf } from "./branches.ts";
 
 interface Finding {
   readonly type: string;
@@ -20,6 +22,7 @@ type Findings = readonly Finding[];
 const NONE: Findings = [];
 const OVERLAP = found("COMBINED_TYPE_CHANGED", "the reader's oneOf refuses a value that matches two alternatives");
 const ANYTHING: Node = {};
+const ANY_NAME: Node = { types: ["string"] };
 /** Smaller unions are cheaper to search than to index. */
 const INDEXED_BRANCHES_MIN = 8;
 
@@ -39,12 +42,13 @@ class Comparison {
   readonly #reliedOn = new Set<Findings>();
   readonly #indexes = new Map<readonly Term[], BranchIndex>();
   readonly #isLenient: boolean;
-  /** The reader that is being compared with the branches of a writer's `oneOf`, which was exclusive already. */
-  #againstOneOf: Shape | null = null;
+  readonly #equality = new Equality(this.#budget);
+  readonly #overlap: Overlap;
   #depth = 0;
 
   constructor(policy: Policy) {
     this.#isLenient = policy === "LENIENT";
+    this.#overlap = new Overlap(this.#budget, this.#equality, this.#isLenient);
   }
 
   compare(readerTerm: Term, writerTerm: Term): Findings {
@@ -74,14 +78,16 @@ class Comparison {
   }
 
   #compareShapes(reader: Shape, writer: Shape): Findings {
-    if (writer.kind === "union") {
+    if (reader.kind === "union" && reader.isOneOf) {
+      const findings = this.#compareShapes({ ...reader, isOneOf: false }, writer);
+      return findings.length > 0 || this.#overlap.isRuledOut(reader.terms, writer) ? findings : OVERLAP;
+    }
+    // A `oneOf` within the reader must meet the writer's as a whole, because its branches exclude each other.
+    if (writer.kind === "union" && !(writer.isOneOf && reader.kind === "intersection")) {
       // Each lost alternative costs a search of the reader's, so only the first is reported.
       let inner = NONE;
-      const outer = this.#againstOneOf;
-      if (writer.isOneOf) this.#againstOneOf = reader;
       for (const term of writer.terms) if (inner.length === 0) inner = this.compare(reader, term);
-      this.#againstOneOf = outer;
-      if (inner.length === 0) return writer.isOneOf || outer === reader ? NONE : this.#overlapIn(reader);
+      if (inner.length === 0 || (writer.isOneOf && this.#hasBranchFor(reader, writer))) return NONE;
       const isNarrowed = reader.kind !== "union" || reader.terms.length < writer.terms.length;
       const summary = found("SUM_TYPE_NARROWED", "the reader lacks one of the writer's alternatives");
       return isNarrowed ? [...summary, ...inner] : inner;
@@ -106,15 +112,29 @@ class Comparison {
       if (this.#reads(writer.negated, reader.negated)) return NONE;
       return found("NOT_TYPE_EXTENDED", "the reader excludes more than the writer", "/not");
     }
-    if (reader.kind === "conditional" && writer.kind === "conditional") return NONE;
+    if (reader.kind === "conditional" && writer.kind === "conditional") {
+      return this.#compareConditionals(reader.node, writer.node);
+    }
+    if (reader.kind === "format") {
+      if (writer.kind !== "type") return compareFormats(reader.format, writer.kind === "format" ? writer.format : undefined);
+      return writer.type === "string" ? compareFormats(reader.format, writer.node.format) : NONE;
+    }
     return found("TYPE_CHANGED", `the reader expects ${labelOf(reader)}, but the writer allows ${labelOf(writer)}`);
   }
 
-  #overlapIn(reader: Shape): Findings {
-    const parts = reader.kind === "intersection" ? reader.terms.map((term) => shapeOf(term, this.#budget)) : [reader];
-    if (parts.every((part) => part.kind !== "union" || !part.isOneOf || areDisjoint(part.terms, this.#budget)))
-      return NONE;
-    return OVERLAP;
+  /** Whether one alternative of the reader accepts the whole of the writer's union. */
+  #hasBranchFor(reader: Shape, writer: Shape): boolean {
+    const hasUnion = (term: Term): boolean => conditionsOf(term, this.#budget).some(({ kind }) => kind === "union");
+    return reader.kind === "union" && reader.terms.some((term) => hasUnion(term) && this.#reads(term, writer));
+  }
+
+  #compareConditionals(reader: Node, writer: Node): Findings {
+    if (!this.#equality.holds(reader.if!, writer.if!)) {
+      return found("CONDITION_CHANGED", "the reader has another condition than the writer", "/if");
+    }
+    return (["then", "else"] as const).flatMap((keyword) =>
+      this.#at(`/${keyword}`, this.compare(reader[keyword] ?? ANYTHING, writer[keyword] ?? ANYTHING)),
+    );
   }
 
   *#candidatePairs(reader: Shape, writer: Shape): Generator<readonly [Term, Term], void, undefined> {
@@ -138,7 +158,6 @@ class Comparison {
     for (const [read, written] of this.#candidatePairs(reader, writer)) {
       const findings = this.compare(read, written);
       if (findings.length === 0) return NONE;
-      if (read === reader && findings[0] === OVERLAP[0]) return findings;
       const isOtherType = findings.some(({ type, path }) => type === "TYPE_CHANGED" && path === "");
       if (closest === NONE && !isOtherType) closest = findings;
     }
@@ -156,9 +175,11 @@ class Comparison {
 
   #compareKeywords(type: JsonType, reader: Node, writer: Node): Findings {
     const findings = tightenedBounds(type, reader, writer, this.#budget).flatMap(([name, text]) => found(name, text));
-    if (type === "array") return findings.concat(this.#compareItems(reader, writer));
+    if (type === "array")
+      return findings.concat(this.#compareItems(reader, writer), this.#compareContains(reader, writer));
     if (type === "object")
       return findings.concat(this.#compareProperties(reader, writer), this.#compareDependencies(reader, writer));
+    if (type === "string") findings.push(...compareFormats(reader.format, writer.format));
     if (type !== "string" || reader.pattern === undefined) return findings;
     this.#budget.spendOnText(reader.pattern.source.length);
     if (reader.pattern.source === writer.pattern?.source) return findings;
@@ -180,6 +201,20 @@ class Comparison {
     return findings;
   }
 
+  #compareContains(reader: Node, writer: Node): Findings {
+    const [read, written] = [reader.contains, writer.contains];
+    if (read === undefined) return NONE;
+    const [least, most] = [reader.minContains?.value ?? 1, reader.maxContains?.value];
+    const hasEnough =
+      least <= 0 || (written !== undefined && least <= (writer.minContains?.value ?? 1) && this.#reads(read, written));
+    const hasFewEnough =
+      most === undefined ||
+      (written !== undefined && most >= (writer.maxContains?.value ?? Infinity) && this.#equality.holds(read, written));
+    if (hasEnough && hasFewEnough) return NONE;
+    const type = written === undefined ? "CONTAINS_ADDED" : "CONTAINS_CHANGED";
+    return found(type, `the writer may have too ${hasEnough ? "many" : "few"} items that match`, "/contains");
+  }
+
   #compareProperties(reader: Node, writer: Node): Findings {
     const findings: Finding[] = [];
     for (const name of new Set([...(writer.properties?.keys() ?? []), ...(reader.properties?.keys() ?? [])])) {
@@ -192,6 +227,17 @@ class Comparison {
         inner = [...inner, ...found(type, "only the reader requires this property, and it has no default")];
       }
       findings.push(...this.#at(`/properties/${name}`, inner));
+    }
+    this.#budget.spend(reader.required?.size ?? 0);
+    for (const name of reader.required ?? []) {
+      if (reader.properties?.has(name) || writer.required?.has(name)) continue;
+      findings.push(...found("REQUIRED_ATTRIBUTE_ADDED", `only the reader requires ${name}`, "/required"));
+    }
+    if (reader.propertyNames !== undefined) {
+      const [read, allowed] = [reader.propertyNames, writer.propertyNames ?? ANY_NAME];
+      if (!this.#reads(read, allowed) && !this.#reads(read, ANY_NAME)) {
+        findings.push(...found("PROPERTY_NAMES_NARROWED", "the reader allows fewer names", "/propertyNames"));
+      }
     }
     const written = new Map(writer.patternProperties?.map(([{ source }, node]) => [source, node]));
     this.#budget.spend(written.size + (reader.patternProperties?.length ?? 0));
@@ -290,8 +336,9 @@ function otherItems(node: Node): Node {
   return node.items ?? node.additionalItems ?? (node.evaluatesAlone ? node.unevaluatedItems : undefined) ?? ANYTHING;
 }
 
-function hasDefault(node: Node): boolean {
-  return node.hasDefault ?? node.ref?.hasDefault ?? false;
+function compareFormats(read: string | undefined, written: string | undefined): Findings {
+  if (read === undefined || read === written) return NONE;
+  return found(written === undefined ? "FORMAT_ADDED" : "FORMAT_CHANGED", `the reader requires the format ${read}`);
 }
 
 function labelOf(shape: Shape): string {

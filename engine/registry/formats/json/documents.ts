@@ -36,6 +36,8 @@ export class Documents {
   /** Users often name a reference exactly as the `$ref` does, whatever the `$id` around it. */
   readonly #byName = new Map<string, Located>();
   readonly #contexts = new Map<JsonObject, Context>();
+  /** By name. `$recursiveAnchor` has the empty name. */
+  readonly #dynamicAnchors = new Map<string, Located[]>();
 
   constructor(budget: Budget) {
     this.#budget = budget;
@@ -77,6 +79,19 @@ export class Documents {
     return this.#byUri.get(`${inner}#${fragment}`);
   }
 
+  /**
+   * The target of a dynamic reference that resolves to `initial`: the anchor in the outermost resource on the path to it.
+   * Undefined if that depends on the path. Every path starts in the schema itself.
+   */
+  dynamicTarget(ref: string, initial: Located): Located | undefined {
+    const anchors = this.#dynamicAnchors.get(splitFragment(ref)[1]) ?? [];
+    this.#budget.spend(anchors.length);
+    if (anchors.length === 1 || !anchors.some(({ json }) => json === initial.json)) return initial;
+    const root = this.#byName.get("")!;
+    const { base } = root.json instanceof Map ? this.contextOf(root.json, root.context) : root.context;
+    return anchors.findLast(({ context }) => context.base === base);
+  }
+
   #follow(document: Located, pointer: string): Located | undefined {
     let { context } = document;
     let json: Json | undefined = document.json;
@@ -106,6 +121,12 @@ export class Documents {
       if (typeof anchor !== "string" || anchor === "") continue;
       this.#budget.spendOnText(context.base.length);
       this.#byUri.set(`${context.base}#${anchor}`, { json, context });
+    }
+    const isRecursive = json.get("$recursiveAnchor") === true && this.#byUri.get(context.base)?.json === json;
+    const dynamic = isRecursive ? "" : json.get("$dynamicAnchor");
+    if (typeof dynamic === "string") {
+      if (!this.#dynamicAnchors.has(dynamic)) this.#dynamicAnchors.set(dynamic, []);
+      this.#dynamicAnchors.get(dynamic)!.push({ json, context });
     }
     for (const [key, value] of json) {
       if (MAP_KEYWORDS.has(key) && value instanceof Map) for (const item of value.values()) this.#index(item, context);

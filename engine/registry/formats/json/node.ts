@@ -45,6 +45,8 @@ export interface Node
   ref?: Node;
   /** A `$ref` of a stored schema that has no target here. Confluent's registry fetches URLs. */
   missingRef?: string;
+  /** Why a `$dynamicRef` or `$recursiveRef` cannot be followed: its target depends on the path that leads to it. */
+  dynamicProblem?: string;
   /** Its draft has `unevaluatedProperties` and `unevaluatedItems`, and no subschema evaluates the same value. */
   evaluatesAlone?: boolean;
   format?: string;
@@ -63,4 +65,8 @@ export interface Node
   required?: ReadonlySet<string>;
   dependentRequired?: Map<string, ReadonlySet<string>>;
   dependentSchemas?: Map<string, Node>;
+}
+
+export function hasDefault(node: Node): boolean {
+  return node.hasDefault ?? node.ref?.hasDefault ?? false;
 }

@@ -95,9 +95,14 @@ class NodeBuilder {
     switch (key) {
       case "$ref":
       case "$recursiveRef":
-      case "$dynamicRef":
-        node.ref = this.#reference(textAt(path, value), context, path);
+      case "$dynamicRef": {
+        const ref = textAt(path, value);
+        const initial = this.#resolve(ref, context, path);
+        const target = key === "$ref" ? initial : this.#documents.dynamicTarget(ref, initial);
+        if (target !== undefined) node.ref = this.#node(target, ref);
+        else node.dynamicProblem = `${key} ${describe(ref)} has several targets: declare its anchor in the root schema`;
         return;
+      }
       case "type":
         node.types = [...new Set(Array.isArray(value) ? value : [value])].map((type) =>
           isOneOf(JSON_TYPES, type) ? type : invalid(path, `one of ${JSON_TYPES.join(", ")}`, type),
@@ -158,9 +163,9 @@ class NodeBuilder {
     }
   }
 
-  #reference(ref: string, context: Context, path: string): Node {
+  #resolve(ref: string, context: Context, path: string): Located {
     const target = this.#documents.resolve(ref, context);
-    if (target !== undefined) return this.#node(target, ref);
+    if (target !== undefined) return target;
     const advice = ref.startsWith("#") ? "" : "; schemas are never fetched, so register it and add a reference";
     throw new SchemaError(`${excerpt(path)}: ${describe(ref)} was not found${advice}`);
   }

@@ -6,6 +6,7 @@ export type Shape =
   | { readonly kind: "anything" | "nothing" }
   | { readonly kind: "type"; readonly type: JsonType; readonly node: Node }
   | { readonly kind: "enum"; readonly values: ReadonlySet<string> }
+  | { readonly kind: "format"; readonly format: string }
   | { readonly kind: "not"; readonly negated: Node }
   | { readonly kind: "conditional"; readonly node: Node }
   | { readonly kind: "intersection" | "union"; readonly terms: readonly Term[]; readonly isOneOf: boolean };
@@ -18,6 +19,7 @@ const splits = new WeakMap<Node, Term>();
 export function shapeOf(term: Term, budget: Budget): Shape {
   for (let depth = 0; !("kind" in term); depth++) {
     budget.spend(1, depth);
+    if (term.dynamicProblem !== undefined) budget.fail(term.dynamicProblem);
     if (!splits.has(term)) splits.set(term, split(term));
     term = splits.get(term)!;
   }
@@ -28,6 +30,10 @@ function split(node: Node): Term {
   if (node.rejectsAll) return { kind: "nothing" };
   const typed = (type: JsonType): Shape => ({ kind: "type", type, node });
   const terms: Term[] = node.types ? [combined("union", node.types.map(typed))] : (node.impliedTypes ?? []).map(typed);
+  // A format implies no type, because numbers have formats too. Beside a type it is one of that type's keywords.
+  if (node.format !== undefined && !node.types && !node.impliedTypes?.includes("string")) {
+    terms.push({ kind: "format", format: node.format });
+  }
   if (node.ref) terms.push(node.ref);
   if (node.values) terms.push({ kind: "enum", values: node.values });
   if (node.not) terms.push({ kind: "not", negated: node.not });

@@ -58,7 +58,8 @@ class Validator {
     return null;
   }
 
-  #anyType({ missingRef, rejectsAll, types, values }: Node, value: Json): Violation | null {
+  #anyType({ dynamicProblem, missingRef, rejectsAll, types, values }: Node, value: Json): Violation | null {
+    if (dynamicProblem !== undefined) this.#budget.fail(dynamicProblem);
     if (missingRef !== undefined) this.#budget.fail(`the schema has no reference for ${excerpt(missingRef)}`);
     if (rejectsAll) return violated(() => "the schema allows no value here");
     if (types !== undefined && !types.includes(kindOf(value))) {
