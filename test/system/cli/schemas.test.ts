@@ -103,7 +103,7 @@ test("a key that may be a 64-bit integer is decoded only on evidence", async () 
   expect((await millrace(reading("longs", "--decode-keys"))).error).toContain("needs --registry");
 });
 
-test("a copy keeps an id in its header, and lost Protobuf fields are marked", async () => {
+test("a copy keeps an id in its header, and never drops Protobuf fields that the schema lacks", async () => {
   await site.create("headed");
   await site.write("headed", [
     [
@@ -118,7 +118,13 @@ test("a copy keeps an id in its header, and lost Protobuf fields are marked", as
   const { error, out } = await decoded();
   expect(out.match(/"unknownFields":.*\]/g)).toEqual(['"unknownFields":["shop.Refund.3"]']);
   expect(error).toMatch(/offset 2 .*left out \(shop.Refund.3\)/);
-  await printed(writing("headed-copy", "--from-json"), out);
+  const copied = await millrace(writing("headed-copy", "--from-json"), out);
+  expect(copied.code).not.toBe(0);
+  expect(copied.error).toMatch(/line 3: .*"unknownFields"/);
+  await printed(writing("headed-copy", "--from-json"), out.replace(/,"unknownFields":\[.*?\]/, ""));
+  const plain = await millrace(reading("headed", "--registry", site.registry));
+  expect(plain.error).toMatch(/offset 2 .*printed as bytes: .*shop.Refund.3/);
+  expect(plain.out).toEndWith(`${withId(ids.shop, [...REFUND_BYTES, 0x18, 1]).toString()}\n`);
 });
 
 test("produce encodes by the chosen subject, version and message", async () => {
