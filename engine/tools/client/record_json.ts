@@ -120,7 +120,11 @@ function jsonPartOf(line: string, fields: Record<string, unknown>, part: Part): 
 }
 
 function schemaOf(field: string, json: unknown): JsonPart["schema"] {
-  const { guid, hash, id, message } = isJsonObject(json) ? json : ({} as Record<string, unknown>);
+  const { guid, hash, id, message, unknownFields } = isJsonObject(json) ? json : ({} as Record<string, unknown>);
+  if (unknownFields !== undefined) {
+    const advice = "copy the record without decoding it, or remove that list to drop them";
+    throw new UsageError(`the JSON lacks the fields that "${field}" lists in "unknownFields": ${advice}`);
+  }
   if ((message === undefined || typeof message === "string") && (hash === undefined || typeof hash === "string")) {
     if (typeof id === "number" && id >= 0 && (id | 0) === id) return { schemaId: { id }, message, hash };
     const isGuid = typeof guid === "string" && /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i.test(guid);

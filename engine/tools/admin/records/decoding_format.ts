@@ -48,6 +48,11 @@ export function decodingFormat(options: DecodingOptions): RecordFormat {
             warn(`the ${part} at ${place} is printed as bytes: ${decoding.problem}`);
           }
           const loss = lossOf(decoding);
+          if (loss !== null && plain !== null) {
+            // Plain output has no place to mark a record as incomplete.
+            warn(`the ${part} at ${place} is printed as bytes: in JSON, ${loss}`);
+            return null;
+          }
           if (loss !== null && !lossyParts.has(part)) {
             lossyParts.add(part);
             warn(`in the ${part} at ${place}, ${loss}: --json marks every such record`);
