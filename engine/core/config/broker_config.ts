@@ -26,7 +26,7 @@ import type * as RemoteSettingsFile from "./remote_settings.ts";
 import type { Findings, RemoteSettings } from "./remote_settings.ts";
 import { TIERING_CONFIG, TIERING_CONFIGS, isPluginConfig } from "./tiering_config.ts";
 import type { TopicConfigDefinition } from "./topic_config.ts";
-import { toLogConfig } from "./topic_config.ts";
+import { DELETES_NOTHING, toLogConfig } from "./topic_config.ts";
 import { isWithoutEffect } from "./without_effect.ts";
 import { withMetadataDirectory } from "./metadata_directory.ts";
 
@@ -131,6 +131,8 @@ interface Layers {
   readonly dynamicNode: Texts;
   readonly listeners: ListenerSettings;
   readonly leftOut: readonly string[];
+  /** The names whose dynamic value would be in force if it had not been left out. */
+  readonly skipped?: ReadonlySet<string>;
   /** Names behind listener.name.NAME. that nobody knows. */
   readonly strays: readonly string[];
 }
@@ -269,7 +271,9 @@ export class BrokerConfig {
     }
     for (;;) {
       const layers = { ...this.#layers, dynamicDefault: new Map(forAll), dynamicNode: new Map(own), leftOut };
-      const config = new BrokerConfig(layers);
+      const isApplied = (name: string) => own.has(name) || (forAll.has(name) && !dynamicNode.has(name));
+      const skipped = new Set([...dynamicDefault.keys(), ...dynamicNode.keys()].filter((name) => !isApplied(name)));
+      const config = new BrokerConfig({ ...layers, skipped });
       const isDynamic = (name: string) => own.has(name) || forAll.has(name);
       const wrong = config.contradictions().find(({ names }) => names.some(isDynamic));
       if (wrong === undefined) return config;
@@ -336,6 +340,8 @@ export class BrokerConfig {
 
   /** The default of a topic config as the broker's configs give it, in the topic config's unit. */
   topicDefault(definition: TopicConfigDefinition): string | null {
+    const safe = DELETES_NOTHING.get(definition.name);
+    if (safe !== undefined && this.#layers.skipped?.has(definition.synonyms[0]!.name) === true) return safe;
     for (const layer of [this.#layers.dynamicNode, this.#layers.dynamicDefault, this.#layers.fixed]) {
       for (const synonym of definition.synonyms) {
         const text = layer.get(synonym.name);

@@ -280,6 +280,17 @@ export function topicConfigsInvalidReason(
   return null;
 }
 
+/** What replaces a stored value that cannot be used. The default could delete what that value was meant to keep. */
+export const DELETES_NOTHING: ReadonlyMap<string, string> = new Map([
+  ["cleanup.policy", ""],
+  ["delete.retention.ms", LONG_MAX_TEXT],
+  ["local.retention.bytes", "-1"],
+  ["local.retention.ms", "-1"],
+  [MIN_LAG, LONG_MAX_TEXT],
+  ["retention.bytes", "-1"],
+  ["retention.ms", "-1"],
+]);
+
 /** Where a topic's effective values come from, as text. */
 export interface TopicConfigSource {
   /** The value of `name`: the topic's own, else its broker synonym's converted to ms, else the default. */
@@ -288,12 +299,13 @@ export interface TopicConfigSource {
 
 /**
  * The log's view of a topic's effective configs. Values come from the metadata log or from a checked
- * server.properties; one that does not parse - written by a newer broker - counts as its default.
+ * server.properties; one that does not parse - written by a newer broker - counts as its default,
+ * or as its entry in DELETES_NOTHING.
  */
 export function toLogConfig(source: TopicConfigSource): LogConfig {
   const value = (name: string): ConfigValue | null => {
     const definition = TOPIC_CONFIGS.get(name)!;
-    for (const text of [source.effective(definition), definition.fallback]) {
+    for (const text of [source.effective(definition), DELETES_NOTHING.get(name) ?? definition.fallback]) {
       const parsed = text === null ? null : parseConfigValue(definition, text);
       if (parsed?.ok === true) return parsed.value;
     }
