@@ -42,7 +42,7 @@ test.each<[string, object, object, boolean]>([
 
 const [DATE, NULL] = [{ ...TEXT, format: "date" }, { type: "null" }];
 const SHORT = { ...TEXT, maxLength: 3 };
-const needing = (name: string, more = {}) => ({ type: "object", properties: { [name]: TEXT }, required: [name], ...more });
+const needing = (name: string) => ({ type: "object", properties: { [name]: TEXT }, required: [name] });
 const only = (name: string, more = {}) => closed({ [name]: TEXT, ...more }, { required: [name] });
 const pet = (kind: string) => ({ type: "object", properties: { kind: { ...TEXT, const: kind, default: kind } } });
 const OVERLAPPING = { oneOf: [needing("a"), needing("b")] };
@@ -77,7 +77,7 @@ test.each<[string, object, object, boolean]>([
   ["branches that overlap and become nullable", OVERLAPPING, { anyOf: [OVERLAPPING, NULL] }, true],
   ["unchanged nullable branches that overlap", { oneOf: [NULL, OVERLAPPING] }, { oneOf: [NULL, OVERLAPPING] }, true],
   ["a closed object more", { oneOf: [only("a"), only("b")] }, { oneOf: [only("a"), only("b"), only("c")] }, true],
-  ["a property more in a branch", { oneOf: [only("a"), only("b")] }, { oneOf: [only("a", { c: TEXT }), only("b")] }, true],
+  ["a branch that grows", { oneOf: [only("a"), only("b")] }, { oneOf: [only("a", { c: TEXT }), only("b")] }, true],
   ["a discriminator with a default", { oneOf: ["a", "b"].map(pet) }, { oneOf: ["a", "b", "c"].map(pet) }, true],
   ["a constant more", { oneOf: [NULL, { const: "a" }] }, { oneOf: [NULL, { const: "a" }, { const: "b" }] }, true],
 ])("JSON Schema: %s", (_, writer, reader, isCompatible) => {
@@ -85,9 +85,10 @@ test.each<[string, object, object, boolean]>([
 });
 
 test("LENIENT lets a oneOf gain an open object, but no type that overlaps", () => {
-  const passes = (branches: unknown[], added: unknown) =>
-    jsonSchema({ oneOf: [...branches, added] }).problemsReading(jsonSchema({ oneOf: branches }), "LENIENT").length === 0;
-  expect([passes(OVERLAPPING.oneOf, needing("c")), passes([TEXT, INTEGER], NUMBER)]).toEqual([true, false]);
+  const problems = (branches: unknown[], added: unknown) =>
+    jsonSchema({ oneOf: [...branches, added] }).problemsReading(jsonSchema({ oneOf: branches }), "LENIENT");
+  expect(problems(OVERLAPPING.oneOf, needing("c"))).toEqual([]);
+  expect(problems([TEXT, INTEGER], NUMBER)).toHaveLength(1);
 });
 
 test.each([

@@ -116,7 +116,8 @@ class Comparison {
       return this.#compareConditionals(reader.node, writer.node);
     }
     if (reader.kind === "format") {
-      if (writer.kind !== "type") return compareFormats(reader.format, writer.kind === "format" ? writer.format : undefined);
+      if (writer.kind === "format") return compareFormats(reader.format, writer.format);
+      if (writer.kind !== "type") return compareFormats(reader.format, undefined);
       return writer.type === "string" ? compareFormats(reader.format, writer.node.format) : NONE;
     }
     return found("TYPE_CHANGED", `the reader expects ${labelOf(reader)}, but the writer allows ${labelOf(writer)}`);

@@ -80,7 +80,7 @@ export class Documents {
   }
 
   /**
-   * The target of a dynamic reference that resolves to `initial`: the anchor in the outermost resource on the path to it.
+   * The target of a dynamic reference that resolves to `initial`: its anchor in the outermost resource on the path.
    * Undefined if that depends on the path. Every path starts in the schema itself.
    */
   dynamicTarget(ref: string, initial: Located): Located | undefined {

@@ -1,4 +1,4 @@
-/** Whether two parsed schemas make the same demands, for keywords under which neither a wider nor a narrower one is safe. */
+/** Whether two parsed schemas make the same demands, for places where neither a wider nor a narrower one is safe. */
 import type { Budget } from "../limits.ts";
 
 /** These follow from other keywords, or demand nothing. */
