@@ -5,9 +5,9 @@ import { avroRecord } from "../../support/registry/rest.ts";
 import { ClusterHarness } from "../cluster_harness.ts";
 import { SCHEMAS_CONFIGS } from "../actors/registry_user.ts";
 
-export function registryHarness(brokers = 3): ClusterHarness {
+export function registryHarness(brokers = 3, properties: Readonly<Record<string, string>> = {}): ClusterHarness {
   const cleaning = { "log.cleaner.backoff.ms": "100", "log.cleaner.dedupe.buffer.size": "2097152" };
-  const harness = new ClusterHarness(1, brokers, { ...cleaning, "log.initial.task.delay.ms": "0" });
+  const harness = new ClusterHarness(1, brokers, { ...cleaning, "log.initial.task.delay.ms": "0", ...properties });
   harness.createTopic(SCHEMAS_TOPIC, [[1, 2, 3]], SCHEMAS_CONFIGS);
   harness.until(() => harness.cluster.nodes.every(({ broker }) => broker?.registry != null));
   return harness;
