@@ -5,6 +5,7 @@ import { ignore, within } from "../io/async/wait.ts";
 import type { Cancel } from "../io/clock.ts";
 import type { RegistryCaller, RegistryRequest, RegistryResponse } from "../server/kafka/registry_service.ts";
 import type { Permissions } from "./api/permissions.ts";
+import { confirmIsr } from "./confirm_leader.ts";
 import { forward } from "./forward.ts";
 import { ReplicaCopy, needsLeader } from "./replica_copy.ts";
 import type { CopyParts, Standing } from "./replica_copy.ts";
@@ -82,7 +83,7 @@ export class ReadFallback {
     this.#keepCopy = lifetime.after(UNUSED_COPY_MS, () => (this.#copy = null));
     const isInSync = placed.isr.includes(store.nodeId) && partition.log.stableOffset >= seenOffset;
     const standing: Standing = !isInSync ? "behind" : isLeading() ? "leading" : "in sync";
-    return this.#copy.respond(request, permissions, standing);
+    return this.#copy.respond(request, permissions, standing, () => confirmIsr(store, lifetime, placed.partitionEpoch));
   }
 
   /** The topic was created anew or taken over. */

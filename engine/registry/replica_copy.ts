@@ -67,7 +67,13 @@ export class ReplicaCopy {
     return !isGone && log === this.#log && leaderEpoch === this.#leaderEpoch && highWatermark >= this.#committedOffset;
   }
 
-  async respond(request: RegistryRequest, permissions: Permissions, standing: Standing): Promise<RegistryResponse> {
+  /** `confirm` rejects unless `standing` is current, which a broker that is cut off cannot know by itself. */
+  async respond(
+    request: RegistryRequest,
+    permissions: Permissions,
+    standing: Standing,
+    confirm: () => Promise<void>,
+  ): Promise<RegistryResponse> {
     const { clusterId, pacer, partition } = this.#parts;
     const acknowledgedEnd = standing === "leading" ? partition.highWatermark : this.#log.stableOffset;
     await this.#reading; // it may have begun before the client's last write
@@ -95,7 +101,9 @@ export class ReplicaCopy {
         : !tail.removesFrom(pinned.subject) && !(request.method === "POST" && tail.repeats(pinned));
     // Clients give up after a 404, and a replica cannot know that it is still in the ISR.
     const isFinal = response.status === 200 || (standing === "leading" && !request.path.includes("/schemas/"));
-    return isSure && isFinal && this.isValid ? response : needsLeader();
+    if (!isSure || !isFinal) needsLeader();
+    if (pinned === undefined) await confirm();
+    return this.isValid ? response : needsLeader();
   }
 
   async #catchUp(): Promise<void> {

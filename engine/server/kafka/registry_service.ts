@@ -16,6 +16,8 @@ export interface RegistryResponse {
   readonly body: string;
   /** Of `_schemas`, if its leader has responded. */
   readonly highWatermark?: number;
+  /** A later leader may have changed it: it shows neither a commit nor one fixed version. */
+  readonly mayBeOutdated?: boolean;
 }
 
 /** An authenticated user, whose ACLs apply. */
