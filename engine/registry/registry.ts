@@ -171,10 +171,9 @@ export class Registry implements RegistryService {
       throw new KafkaError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, `${SCHEMAS_TOPIC} is being loaded again`);
     }
     const { leaderEpoch } = shard;
-    const response = await shard.respond(request, permissions).catch(unlessRepeatable(request));
-    // A deserializer gives up on an unknown id, so a leader that was replaced must not report one.
-    if (response.status === 404 && /^\/+schemas\/(gu)?ids\//.test(request.path))
-      await confirmLeader(this.#parts.store, this.#lifetime, leaderEpoch);
+    const { mayBeOutdated, ...response } = await shard.respond(request, permissions).catch(unlessRepeatable(request));
+    // A leader that was replaced can still read, and would deny its successor's ids or show an old `latest`.
+    if (mayBeOutdated === true) await confirmLeader(this.#parts.store, this.#lifetime, leaderEpoch);
     if (caller !== null) this.#log(request, caller, response);
     if (response.status === 200 && (request.method === "PUT" || request.method === "DELETE"))
       this.#onChanged(shard, request);

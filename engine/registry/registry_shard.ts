@@ -88,7 +88,7 @@ export class RegistryShard {
   async respond(request: RegistryRequest, permissions: Permissions): Promise<RegistryResponse> {
     const { clusterId, pacer, partition } = this.#parts;
     const paced = pacer.within(WORK_MS_MAX);
-    const shown = { isCommitted: false };
+    const shown = { isCommitted: false, isFixed: false };
     const { body, status } = await dispatch(request, {
       state: this.#shard.state,
       schemas: this.#schemas,
@@ -97,13 +97,16 @@ export class RegistryShard {
       clusterId,
       change: async (plan) => {
         const result = await this.#change(async () => paced(plan));
-        shown.isCommitted = true;
+        shown.isCommitted = shown.isFixed = true;
         return result;
       },
-      dependsOnlyOn: ({ offset }) => void (shown.isCommitted ||= offset < partition.highWatermark),
+      dependsOnlyOn: ({ offset }) => {
+        shown.isCommitted ||= offset < partition.highWatermark;
+        shown.isFixed = true;
+      },
     });
     if (!shown.isCommitted) await this.#shard.write([]); // R3
-    return { status, body, highWatermark: partition.highWatermark };
+    return { status, body, highWatermark: partition.highWatermark, mayBeOutdated: !shown.isFixed };
   }
 
   async #change<Result>(plan: () => Plan<Result> | Promise<Plan<Result>>): Promise<Result> {

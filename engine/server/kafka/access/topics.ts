@@ -4,7 +4,7 @@ import { UNKNOWN_TOPIC_NAME } from "../../../cluster/metadata/plans/plan.ts";
 import { isRecovered } from "../../../cluster/metadata/plans/plan_recovery.ts";
 import { CLUSTER_NAME, ResourceType } from "../../../core/model/acl.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
-import { isInternalTopic } from "../../../core/model/topic_name.ts";
+import { SCHEMAS_TOPIC, isInternalTopic } from "../../../core/model/topic_name.ts";
 import type { listOffsetsRequest, listOffsetsResponse } from "../../../core/wire/api/02_list_offsets.ts";
 import type { metadataRequest, metadataResponse } from "../../../core/wire/api/03_metadata.ts";
 import type { createTopicsRequest, createTopicsResponse } from "../../../core/wire/api/19_create_topics.ts";
@@ -96,6 +96,8 @@ async function authorizeTopics<Requested extends RequestedTopic>(
     store.config.flag("auto.create.topics.enable") &&
     (version < CREATION_IS_A_CHOICE_SINCE || allowAutoTopicCreation) &&
     !rights.has(CREATE_IN_CLUSTER);
+  // The registry's leader asks the other replicas whether it was replaced.
+  const isRegistryPeer = (name: string) => name === SCHEMAS_TOPIC && rights.has(ACT_IN_CLUSTER);
   const rest: Requested[] = [];
   const refused: {
     errorCode: ErrorCode;
@@ -118,7 +120,7 @@ async function authorizeTopics<Requested extends RequestedTopic>(
       });
     // The handler reports ids that are unknown, or unsupported in this version.
     if (known === undefined || (isById && version < TOPIC_IDS_SINCE)) rest.push(topic);
-    else if (!rights.allow(DESCRIBE_TOPIC, known)) refuse(false);
+    else if (!isRegistryPeer(known) && !rights.allow(DESCRIBE_TOPIC, known)) refuse(false);
     else if (isCreated && store.image.topic(known) === undefined && !rights.allow(CREATE_TOPIC, known)) {
       refuse(isInternalTopic(known));
     } else rest.push(topic);
