@@ -477,7 +477,7 @@ export class Controller {
     const view = this.#view();
     const isIrreplaceable = yield* leadsIrreplaceably(view, brokerId);
     if (!isSilent()) return;
-    if (isIrreplaceable) return yield* this.#sparingLeases(relieveBroker(view, brokerId));
+    if (isIrreplaceable) return yield* relieveBroker(view, brokerId);
     this.#sessions.died(brokerId);
     if (!view.broker(brokerId)!.fenced) yield* fenceBrokers(view, [brokerId]);
     yield { records: [], results: ["fenced"] };

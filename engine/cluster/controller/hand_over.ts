@@ -1,4 +1,5 @@
 import type { Uuid } from "../../core/base/uuid.ts";
+import { takesLeases } from "../metadata/ack_leases.ts";
 import type { TopicImage } from "../metadata/image.ts";
 import { EMPTY_STEP } from "../metadata/plans/plan.ts";
 import type { Steps } from "../metadata/plans/plan.ts";
@@ -70,9 +71,12 @@ export function* planHandOvers(view: ClusterView, health: ReplicaHealth, brokerI
 /** What sick brokers give up as leaders. Where they follow, the leader removes them once they delay it. */
 export function planSickHandOvers(view: ClusterView, health: ReplicaHealth): Steps {
   const { brokers, tally } = view.image;
-  if (!brokers.keys().some((id) => health.isSick(id) && tally.ledBy(id) > 0)) return [];
+  // Only a broker that takes ack leases lets its successors catch up.
+  const sick = brokers.values().filter((broker) => health.isSick(broker.id) && takesLeases(broker));
+  const leaders = new Set(sick.map(({ id }) => id).filter((id) => tally.ledBy(id) > 0));
+  if (leaders.size === 0) return [];
   return eachPartition(view, ({ leader }, topic, index) =>
-    health.isSick(leader) ? handOver(view, health, topic, index, leader) : null,
+    leaders.has(leader) ? handOver(view, health, topic, index, leader) : null,
   );
 }
 

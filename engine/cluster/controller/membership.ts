@@ -1,7 +1,7 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 import { CORDON_CONFIG } from "../../core/config/rebalance_config.ts";
 import { quickIsrMin } from "../../core/model/sickness.ts";
-import { isHeld, leaseRecords } from "../metadata/ack_leases.ts";
+import { isHeld, leaseRecords, takesLeases } from "../metadata/ack_leases.ts";
 import { configRecord } from "../metadata/configs/topic_configs.ts";
 import { ConfigResourceType } from "../metadata/image.ts";
 import { hasCordonConfig } from "../metadata/plans/placement.ts";
@@ -46,18 +46,22 @@ export function isIndispensable(view: ClusterView, brokerId: number): Search<boo
 
 function isIrreplaceable(view: ClusterView, topic: TopicImage, partition: PartitionImage, brokerId: number): boolean {
   if (partition.leader !== brokerId) return false;
-  return isHeld(view.image, { brokerId, topicId: topic.id }) || !hasOtherInSync(view, topic, partition, brokerId);
+  const mayHaveMore = !takesLeases(view.broker(brokerId)!) || isHeld(view.image, { brokerId, topicId: topic.id });
+  return mayHaveMore || !hasOtherInSync(view, topic, partition, brokerId);
 }
 
 /**
- * Removes a possibly dead broker from every ISR in which another member can lead; it keeps the other partitions. The
- * epoch bump makes leaders forget its fetch position, or they would wait for it and propose to add it back.
+ * Removes a possibly dead broker from every ISR in which another member can replace it; it keeps the other partitions.
+ * The epoch bump makes leaders forget its fetch position, or they would wait for it and propose to add it back.
  */
 export function relieveBroker(view: ClusterView, brokerId: number): Steps {
   return leadersFirst(
     view,
     [brokerId],
-    (partition, topic) => partition.isr.includes(brokerId) && hasOtherInSync(view, topic, partition, brokerId),
+    (partition, topic) =>
+      partition.isr.includes(brokerId) &&
+      hasOtherInSync(view, topic, partition, brokerId) &&
+      !isIrreplaceable(view, topic, partition, brokerId),
     ({ isr }) => ({ isr: isr.filter((id) => id !== brokerId), beginsEpoch: true }),
   );
 }

@@ -8,7 +8,7 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 import { configRecord } from "./configs/topic_configs.ts";
 import { ConfigResourceType } from "./image.ts";
-import type { ConfigResourceImage, MetadataImage } from "./image.ts";
+import type { BrokerImage, ConfigResourceImage, FeatureRange, MetadataImage } from "./image.ts";
 import type { MetadataRecord } from "./records.ts";
 
 /** All leases that one broker process asks for. */
@@ -21,6 +21,17 @@ export interface LeaseRequest {
 export interface Lease {
   readonly brokerId: number;
   readonly topicId: Uuid;
+}
+
+/** Registered by a broker that asks for leases. Any other, such as Kafka's, may acknowledge early at any time. */
+export const LEASE_FEATURE: FeatureRange = {
+  name: "millrace.ack.leases",
+  minSupportedVersion: 0,
+  maxSupportedVersion: 0,
+};
+
+export function takesLeases({ features }: BrokerImage): boolean {
+  return features.some(({ name }) => name === LEASE_FEATURE.name);
 }
 
 /** Beside one entry for each topic ID. A broker without leases has no entries at all. */

@@ -92,6 +92,17 @@ test("a controller that is cut off does not say that a topic is missing, which i
   expect(remove()).toBe(ErrorCode.NOT_CONTROLLER);
 });
 
+test("a broker that takes no ack leases keeps leading until its session expires", () => {
+  const { clock, controller, create, metadata, world } = active();
+  world.wait(create("t"));
+  const isrs = () => metadata.latest.topic("t")!.partitions.map(({ isr, leader }) => [leader, isr.length]);
+  expect(world.wait(controller.declareDead(2, controller.registrationOf(2)!.epoch, clock.monotonicMs()))).toBe(false);
+  expect(isrs().toSorted(([one], [other]) => one! - other!)).toEqual([
+    [1, 1],
+    [2, 2],
+  ]);
+});
+
 test("a broker gets no replicas while it stops, but afterwards", () => {
   const { beat, create, world } = active();
   world.wait(create("led"));

@@ -6,6 +6,7 @@
 import type { BrokerConfig } from "../../../core/config/broker_config.ts";
 import { canonicalHost } from "../../../core/config/listener.ts";
 import { FIRST_SLOT } from "../../../core/config/machine_config.ts";
+import { LEASE_FEATURE } from "../ack_leases.ts";
 import type { BrokerImage, FeatureRange } from "../image.ts";
 import { KNOWN_FEATURES } from "../known_features.ts";
 
@@ -18,7 +19,7 @@ type Brokers = ReadonlyMap<number, BrokerImage>;
 
 export function registeredFeatures(config: BrokerConfig): FeatureRange[] {
   const portOffset = Math.max(0, config.number("machine.slot") - FIRST_SLOT) * config.number("machine.port.step");
-  return [...KNOWN_FEATURES, ...machineFeatures(config.text("machine.name"), portOffset)];
+  return [...KNOWN_FEATURES, LEASE_FEATURE, ...machineFeatures(config.text("machine.name"), portOffset)];
 }
 
 export function machineFeatures(name: string | null, portOffset: number = 0): FeatureRange[] {

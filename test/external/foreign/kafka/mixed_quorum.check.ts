@@ -8,8 +8,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { metadataRequest, metadataResponse } from "../../../../engine/core/wire/api/03_metadata.ts";
+import { produceRequest, produceResponse } from "../../../../engine/core/wire/api/00_produce.ts";
 import { createTopicsRequest, createTopicsResponse } from "../../../../engine/core/wire/api/19_create_topics.ts";
 import { describeQuorumRequest, describeQuorumResponse } from "../../../../engine/core/wire/api/55_describe_quorum.ts";
+import { makeBatch } from "../../../support/log_harness.ts";
 import { WholeNode, ask, eventually } from "../../../support/node/nodes.ts";
 import { startNode } from "../../../support/programs/kafka_cluster.ts";
 import { Program, freePort } from "../../../support/programs/process.ts";
@@ -35,6 +37,7 @@ const shared = {
 const place = (id: number, role: "broker" | "controller", port: number) => ({ id, role, port, controllerPort: port });
 const ours = [2, 3].map((id) => new WholeNode(root, place(id, "controller", ports[id - 1]!), shared));
 const broker = new WholeNode(root, place(4, "broker", freePort()), shared);
+const follower = new WholeNode(root, place(5, "broker", freePort()), shared);
 let kafka: Kafka | null = null;
 
 afterAll(async () => {
@@ -63,11 +66,21 @@ async function quorum() {
   throw new Error("nobody leads");
 }
 
-async function create(name: string): Promise<void> {
-  const topics = [{ name, numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] }];
+async function create(name: string, brokerIds = [broker.id]): Promise<void> {
+  const assignments = [{ partitionIndex: 0, brokerIds }];
+  const topics = [{ name, numPartitions: -1, replicationFactor: -1, assignments, configs: [] }];
   await eventually(
     () => broker.ask(createTopicsRequest, createTopicsResponse, { topics, timeoutMs: 5_000 }),
     ({ topics: [topic] }) => topic!.errorCode === ErrorCode.NONE || topic!.errorCode === ErrorCode.TOPIC_ALREADY_EXISTS,
+  );
+}
+
+/** Under our controllers this stores an ack lease, which Kafka's must replay. */
+async function writeWithLease(): Promise<void> {
+  const topicData = [{ name: "leased", partitionData: [{ index: 0, records: [makeBatch(["early"])] }] }];
+  await eventually(
+    () => broker.ask(produceRequest, produceResponse, { acks: 1, timeoutMs: 5_000, topicData }, 12),
+    ({ responses }) => responses[0]!.partitionResponses[0]!.errorCode === ErrorCode.NONE,
   );
 }
 
@@ -95,9 +108,10 @@ describe.skipIf(WHY_NOT !== null)("a quorum of both kinds", () => {
     "goes on whoever leads it, and whoever dies",
     async () => {
       await Promise.all([startKafka(), ...ours.map((node) => node.start())]);
-      await broker.start();
+      await Promise.all([broker.start(), follower.start()]);
+      await create("leased", [broker.id, follower.id]);
       const led = new Set<boolean>();
-      const names: string[] = [];
+      const names = ["leased"];
       const raiseAt = 3;
       for (let round = 0; round < 12 && (round < 6 || led.size < 2); round++) {
         // After the upgrade the voter set is stored in the log, where both kinds read and write it.
@@ -106,6 +120,7 @@ describe.skipIf(WHY_NOT !== null)("a quorum of both kinds", () => {
         led.add(leaderId === KAFKA);
         names.push(`round-${round}`);
         await create(names.at(-1)!);
+        await writeWithLease();
         await end(leaderId, round % 2 === 0);
         await eventually(quorum, (next) => next.leaderId !== leaderId);
         await create(`${names.at(-1)!}-after`);

@@ -4,6 +4,7 @@ import { Controller } from "../../../../engine/cluster/controller/controller.ts"
 import { Lifetime } from "../../../../engine/io/async/lifetime.ts";
 import { SILENT_LOGGER } from "../../../../engine/io/logger.ts";
 import { SystemRandom } from "../../../../engine/io/random.ts";
+import { LEASE_FEATURE } from "../../../../engine/cluster/metadata/ack_leases.ts";
 import type { MetadataImage } from "../../../../engine/cluster/metadata/image.ts";
 import type { MetadataRecord } from "../../../../engine/cluster/metadata/records.ts";
 import { BrokerConfig } from "../../../../engine/core/config/broker_config.ts";
@@ -26,7 +27,7 @@ class StallingClock extends ManualClock {
   }
 }
 
-const BROKERS = [broker(1), broker(2), broker(3)];
+const BROKERS = [1, 2, 3].map((id) => broker(id, { features: [...broker(id).features, LEASE_FEATURE] }));
 
 /** Creates an active controller and a DeathWatch whose initial probe of each broker has the result `first`. */
 async function world(
