@@ -97,10 +97,10 @@ function consumerValues(values: FlagValues, client: ClientProperties, warn: (tex
   const unlimited = (name: string) => (values[name] === "-1" ? undefined : values[name]);
   const seeks = values["partition"] !== undefined || values["offset"] !== undefined;
   return {
-    "isolation-level": client.get("isolation.level"),
     "from-beginning": reset === "earliest" && !seeks ? true : undefined,
     ...values,
     group,
+    "isolation-level": values["isolation-level"] ?? client.get("isolation.level") ?? "read_uncommitted",
     "max-messages": unlimited("max-messages"),
     "timeout-ms": unlimited("timeout-ms"),
     "create-topic": client.get("allow.auto.create.topics") !== "false",

@@ -14,11 +14,12 @@ export async function listOffset(
   topic: TopicPlace,
   partition: number,
   timestamp: number,
+  committedOnly = false,
 ): Promise<Offset> {
   const leaders = new TopicLeaders(cluster, topic);
   for (;;) {
     try {
-      return await askLeader(cluster, leaders.of(partition), topic.name, partition, timestamp);
+      return await askLeader(cluster, leaders.of(partition), topic.name, partition, { timestamp, committedOnly });
     } catch (error) {
       await leaders.afterLoss(error);
     }
@@ -30,14 +31,14 @@ async function askLeader(
   leader: number,
   topic: string,
   partition: number,
-  timestamp: number,
+  { committedOnly, timestamp }: { readonly timestamp: number; readonly committedOnly: boolean },
 ): Promise<Offset> {
   const client = await cluster.broker(leader);
   const answer = await client.call(
     { request: listOffsetsRequest, response: listOffsetsResponse },
     {
       replicaId: -1,
-      isolationLevel: 0,
+      isolationLevel: Number(committedOnly),
       topics: [{ name: topic, partitions: [{ partitionIndex: partition, timestamp }] }],
     },
   );

@@ -25,7 +25,10 @@ const EVENT_ATTRIBUTES = ["type", "source", "subject", "id", "time", "data"].map
 export async function suggestFields(context: RequestContext, request: ApiRequest<"fields">): Promise<TopicFields> {
   const topic = topicFor(context, READ_TOPIC, request.topic);
   const places = placesOf(topic).slice(0, PARTITIONS_CHECKED);
-  const [starts, ends] = await Promise.all([offsetsOf(context, places, EARLIEST), offsetsOf(context, places, LATEST)]);
+  const [starts, ends] = await Promise.all([
+    offsetsOf(context, places, EARLIEST),
+    offsetsOf(context, places, LATEST, true),
+  ]);
   const filled = places.filter((_, at) => (starts[at] ?? Infinity) < (ends[at] ?? 0)).slice(0, PARTITIONS_SAMPLED);
   const [decoder, turn] = [new MessageDecoder(context, request), new Turn(context.clock)];
   /** The beginnings of each field's values. */
@@ -33,7 +36,7 @@ export async function suggestFields(context: RequestContext, request: ApiRequest
   let [events, others] = [0, 0];
   for (const { partition } of filled) {
     const offset = Math.max(starts[partition]!, ends[partition]! - RECORDS_PER_PARTITION);
-    const reading = { topic, partition, offset, bytesMax: FETCH_BYTES, committed: false };
+    const reading = { topic, partition, offset, bytesMax: FETCH_BYTES, committed: true };
     for (const record of (await sampleOf(context, reading).catch(unheard)) ?? []) {
       const fields = new RecordFields((await decoder.decode(record)).readable);
       const isEvent = fields.eventMode !== null;

@@ -10,6 +10,7 @@ import type { Browser, Page } from "playwright-core";
 import { printed } from "../../support/cli/harness.ts";
 import { eventually } from "../../support/node/nodes.ts";
 import { CHROMIUM, startChromium } from "../../support/page/chromium.ts";
+import { producerAt } from "../../support/testing/clients.ts";
 import { DESK, driverOf } from "../../support/page/driver.ts";
 import {
   ORDER_BYTES,
@@ -311,12 +312,30 @@ describe.skipIf(CHROMIUM === null)("daily work in a browser", () => {
     });
   });
 
+  test("messages of an aborted transaction are listed only on request", async () => {
+    await site.create("rolled-back");
+    await using producer = await producerAt([site.broker], { transactionalId: "page", maxInFlightRequests: 1 });
+    for (const end of ["abort", "commit"] as const) {
+      const transaction = await producer.transaction();
+      await transaction.send({ topic: "rolled-back", messages: [{ value: `ends-in-${end}`, partition: 0 }] });
+      await transaction[end]();
+    }
+    await eventually(async () => {
+      await go("topics");
+      await go("topics/rolled-back");
+      await page.getByText("ends-in-commit").waitFor({ timeout: 5_000 });
+    });
+    expect(await page.getByText("ends-in-abort").count()).toBe(0);
+    await field("Include uncommitted").check();
+    await see("ends-in-abort");
+  });
+
   test("an export says what it includes and what it leaves out", async () => {
     await site.create("lossy");
     await site.write("lossy", [
       [{ value: withId(await registerShop(site.registry, "shop"), [...REFUND_BYTES, 0x18, 1]) }],
     ]);
-    await go("topics/lossy");
+    await go("topics/lossy?uncommitted=1");
     await press("Export");
     await see("aborted and open transactions are included");
     await see("--keep-partitions");

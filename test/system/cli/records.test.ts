@@ -4,6 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { openLog, startBroker } from "../../../engine/embed/index.ts";
 import { MAIN, cliWorld, millrace, millraceBytes, printed } from "../../support/cli/harness.ts";
+import { transactionsIn } from "../../support/kafka_transactions.ts";
 import { freePort } from "../../support/programs/process.ts";
 
 /** Some records are dated 1970: no retention may come upon them. */
@@ -285,12 +286,19 @@ describe("where to read", () => {
     expect(await printed(["groups", ...at, "--describe", ...group])).toMatch(/patient t +0 +2 +2 +0 /);
   }, 180_000);
 
-  test("leaves out what was aborted when told to", async () => {
-    const topic = newTopic();
-    await printed(["produce", ...world.at, "--topic", topic], "a\n");
-    const read = ["consume", ...world.at, "--topic", topic, "--from-beginning", "-e"];
-    expect(await printed([...read, "--isolation-level", "read_committed"])).toBe("a\n");
-  });
+  test("leaves out aborted and open transactions unless told otherwise, or run as Kafka's script", async () => {
+    const read = [...world.at, "--topic", "t", "--from-beginning"];
+    await printed(["produce", ...world.at, "--topic", "t"], "a\n");
+    await using client = await transactionsIn(world.dataDir);
+    await (await client.begin(["aborted"])).abort();
+    await client.begin(["open"]);
+    const all = 'a\n"aborted"\n"open"\n';
+    expect(await printed(["consume", ...read, "-e"])).toBe("a\n");
+    expect(await printed(["consume", ...read, "-e", "--group", "of-committed"])).toBe("a\n");
+    expect(await printed(["consume", ...read, "-e", "--isolation-level", "read_uncommitted"])).toBe(all);
+    const script = await millrace(["kafka-script", "kafka-console-consumer", ...read, "--max-messages", "3"]);
+    expect(script.out).toBe(all);
+  }, 60_000);
 });
 
 describe("whoever reads the output", () => {

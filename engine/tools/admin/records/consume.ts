@@ -61,7 +61,7 @@ export const consumeCommand: Command = {
     "isolation-level": {
       kind: "text",
       value: "LEVEL",
-      help: "read_uncommitted (default), or read_committed to skip aborted transactions",
+      help: "read_committed (default), or read_uncommitted to include aborted and open transactions",
     },
     registry: registryFlag("decode Avro, Protobuf and JSON Schema with this registry"),
     "decode-keys": { kind: "switch", help: "with --registry: decode keys even if there is no subject TOPIC-key" },
@@ -149,7 +149,8 @@ export async function consumeTopic(reading: TopicReading): Promise<void> {
   const groupId = flags.text("group");
   if (groupId !== undefined) return consumeAsMember(reading, groupId);
   const partitions = wantedPartitions(topic, flags);
-  const { ends, starts } = await offsetRange({ cluster, topic, isNew, partitions }, wantedRange(flags), terminal);
+  const source = { cluster, topic, isNew, partitions, committedOnly: isolation(flags) };
+  const { ends, starts } = await offsetRange(source, wantedRange(flags), terminal);
   if (consumption.left === 0) return;
   const output = new RecordsOutput(terminal);
   const loop = new FetchLoop(cluster, topic, starts, {
@@ -290,7 +291,7 @@ function wantedPartitions(topic: TopicPlace, flags: Flags): number[] {
 }
 
 function isolation(flags: Flags): boolean {
-  const level = flags.text("isolation-level") ?? "read_uncommitted";
+  const level = flags.text("isolation-level") ?? "read_committed";
   if (level !== "read_uncommitted" && level !== "read_committed") {
     throw new UsageError(`--isolation-level ${level}: give read_uncommitted or read_committed`);
   }

@@ -121,7 +121,8 @@ export class GroupReading {
     const starts = await member.committed();
     const ends = new Map<number, Offset>();
     for (const partition of member.partitions) {
-      const at = (when: number) => listOffset(this.#cluster, this.#topic, partition, when);
+      const at = (when: number): Promise<Offset> =>
+        listOffset(this.#cluster, this.#topic, partition, when, this.#options.committedOnly);
       const end = await at(LATEST);
       ends.set(partition, end);
       const first = await at(EARLIEST);

@@ -26,6 +26,8 @@ export interface RangeSource extends TopicPartitions {
   readonly cluster: Cluster;
   /** The topic was created after the command started, so all of its records are new. */
   readonly isNew: boolean;
+  /** The end is then the last stable offset. */
+  readonly committedOnly?: boolean;
 }
 
 /** By partition. */
@@ -87,14 +89,14 @@ export async function offsetRange(
   { start, stop }: WantedRange,
   terminal: Terminal,
 ): Promise<OffsetRange> {
-  const { cluster, partitions, topic } = source;
+  const { cluster, committedOnly, partitions, topic } = source;
   const startMs = start.kind === "time" ? await timestampIn(cluster, [source], start.time, terminal) : null;
   const stopMs = stop === null ? null : await timestampIn(cluster, [source], stop, terminal);
   const range: OffsetRange = { starts: new Map(), ends: new Map() };
   for (const partition of partitions) {
-    const end = await listOffset(cluster, topic, partition, LATEST);
+    const end = await listOffset(cluster, topic, partition, LATEST, committedOnly);
     const offsetAt = async (ms: number): Promise<Offset> => {
-      const found = await listOffset(cluster, topic, partition, ms);
+      const found = await listOffset(cluster, topic, partition, ms, committedOnly);
       return found < 0 ? end : found;
     };
     const first = startMs === null ? startOffset(source, partition, end, start) : offsetAt(startMs);
@@ -118,8 +120,10 @@ async function startOffset(
   if (partitions.length > 1) {
     throw new UsageError(`--offset ${number}: say of which --partition, ${topic.name} has several`);
   }
-  if (number < first || number > end) {
-    throw new UsageError(`--offset ${number}: ${topic.name} ${partition} holds ${first} to ${end}`);
+  // An offset behind an open transaction exists, although it cannot be read yet.
+  const last = number > end ? await listOffset(cluster, topic, partition, LATEST) : end;
+  if (number < first || number > last) {
+    throw new UsageError(`--offset ${number}: ${topic.name} ${partition} holds ${first} to ${last}`);
   }
   return number as Offset;
 }

@@ -15,7 +15,7 @@ const BYTE_ORDER_MARK = "\ufeff";
 const IMPORT_HINT =
   "`millrace produce --from-json` reads JSON lines back, and with `--keep-partitions` into the same partitions.";
 const ABORTED_HINT =
-  "Messages of aborted and open transactions are included, unmarked. Search with “Committed only” to leave them out.";
+  "Messages of aborted and open transactions are included, unmarked. Clear “Include uncommitted” to leave them out.";
 
 export interface Listing {
   readonly query: MessageQuery;

@@ -52,7 +52,7 @@ export class Messages {
       start: (["oldest", "offset", "time"] as const).find((each) => each === chosen("start")) ?? "newest",
       at: Number(chosen("at")),
       text: chosen("text"),
-      committed: chosen("committed") !== "",
+      committed: chosen("uncommitted") === "",
       decodesKeys: decodesKeys(),
       rowsMax: PAGE_ROWS,
       rest: null,
@@ -91,7 +91,7 @@ export class Messages {
       whenField,
       field("Partition", partition),
       field("Text", text),
-      toggle("Committed only", "committed", onsubmit),
+      toggle("Include uncommitted", "uncommitted", onsubmit),
       this.#view.node.hasRegistry && toggle("Decode keys", "keys", onsubmit),
       h("button", {}, "Search"),
     );
