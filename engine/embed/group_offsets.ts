@@ -4,7 +4,7 @@ import { ErrorCode, errorName } from "../core/model/error_code.ts";
 import { KafkaError, UsageError } from "../core/model/errors.ts";
 import type { TimestampMs } from "../core/model/offsets.ts";
 import { AwakeTime } from "../io/async/awake_time.ts";
-import { offsetRecord } from "../server/coordinators/group/committed_offset.ts";
+import { POSITION_RETENTION_MS } from "../server/coordinators/group/committed_offset.ts";
 import type { CommittedOffset } from "../server/coordinators/group/committed_offset.ts";
 import type { GroupShard } from "../server/coordinators/group/group_shard.ts";
 import { planOffsetCommit } from "../server/coordinators/group/offset_commit.ts";
@@ -16,13 +16,11 @@ import type { Coordinators } from "../server/kafka/coordinators.ts";
 import type { Partition } from "../storage/partition/partition.ts";
 import { damageBehind } from "./internal_damage.ts";
 
-/** Effectively forever. By default, an offset expires once its group has been idle for a week. */
-const RETENTION_MS = 1000 * 365 * 24 * 3_600_000;
 const API_VERSION = 10;
 const NAME_BYTES_MAX = 32_767;
 const LOAD_MS_MAX = 3_600_000;
 
-/** By partition. Null deletes the offset. */
+/** By partition. Null is stored as Kafka's -1 for no offset, so that the group stays marked as a position. */
 export type NewOffsets = ReadonlyMap<number, number | null>;
 
 /**
@@ -102,18 +100,14 @@ export class GroupOffsets {
       memberId: "",
       groupInstanceId: null,
       epoch: -1,
-      retentionMs: RETENTION_MS,
+      retentionMs: POSITION_RETENTION_MS,
       isTransactional: false,
       apiVersion: API_VERSION,
       topics: [{ name, id, partitions }],
     };
     const rules = { nowMs: this.#store.clock.wallMs(), metadataLengthMax: Infinity };
     const plan = planOffsetCommit(this.#shard!.state.groups.get(groupId), commit, rules);
-    if (typeof plan !== "number") {
-      return partitions.map(({ offset, partition }, at) =>
-        offset < 0 ? offsetRecord(groupId, name, partition, null) : plan.records[at]!,
-      );
-    }
+    if (typeof plan !== "number") return plan.records;
     const advice = "consumers are members of the group of that name: take another name, or stop them";
     throw this.error(plan, plan === ErrorCode.UNKNOWN_MEMBER_ID ? advice : errorName(plan));
   }

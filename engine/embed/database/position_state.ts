@@ -1,14 +1,12 @@
 import { assert } from "../../core/base/assert.ts";
 import { endOfTick } from "../../io/async/turn.ts";
+import { POSITION_METADATA_PREFIX } from "../../server/coordinators/group/committed_offset.ts";
 import type { StateRecord } from "../../server/coordinators/runtime/state_machine.ts";
 import { GroupOffsets } from "../group_offsets.ts";
 import type { NewOffsets } from "../group_offsets.ts";
 import { ConflictError } from "./conflict_error.ts";
 import type { TopicPartitions } from "./topic_partitions.ts";
 import type { Ordered, PositionSave } from "./writes/write.ts";
-
-/** An offset that never expires cannot record its topic's id, so its metadata does. */
-const METADATA_PREFIX = "millrace topic ";
 
 /** What one position object has loaded and saved. It differs from the stored offsets once somebody else moves them. */
 export class PositionState implements Ordered {
@@ -34,7 +32,7 @@ export class PositionState implements Ordered {
     const { coordinators, store } = topic.session.owner;
     this.#topic = topic;
     this.#name = name;
-    this.#metadata = METADATA_PREFIX + topic.id;
+    this.#metadata = POSITION_METADATA_PREFIX + topic.id;
     this.#group = new GroupOffsets(store, coordinators, name, topic);
   }
 
@@ -116,7 +114,7 @@ export class PositionState implements Ordered {
 
   #stored(partition: number): number | null {
     const { metadata = "", offset = -1 } = this.#group.get(partition) ?? {};
-    const isOfDeletedTopic = metadata !== this.#metadata && metadata.startsWith(METADATA_PREFIX);
+    const isOfDeletedTopic = metadata !== this.#metadata && metadata.startsWith(POSITION_METADATA_PREFIX);
     return offset < 0 || isOfDeletedTopic ? null : offset;
   }
 

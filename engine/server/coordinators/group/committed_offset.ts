@@ -31,6 +31,25 @@ const VERSION_WITH_EXPIRY = 1;
 const VERSION = 4;
 export const NO_EXPIRY = -1;
 
+/** Marks the offset of a library's position, and makes Kafka and earlier releases keep it too. */
+export const POSITION_RETENTION_MS = 1000 * 365 * 24 * 3_600_000;
+/** A record with an expiry time has no field for its topic's id, so a position's metadata has the id behind this. */
+export const POSITION_METADATA_PREFIX = "millrace topic ";
+
+export function isPosition(offset: NewOffset | undefined): boolean {
+  return offset !== undefined && offset.expireTimestampMs - offset.commitTimestampMs >= POSITION_RETENTION_MS;
+}
+
+/** What replaces a position is a position, whoever commits it. */
+export function asPosition(offset: NewOffset): NewOffset {
+  const { commitTimestampMs, metadata, topicId } = offset;
+  return {
+    ...offset,
+    metadata: metadata === "" && topicId !== ZERO_UUID ? POSITION_METADATA_PREFIX + topicId : metadata,
+    expireTimestampMs: commitTimestampMs + POSITION_RETENTION_MS,
+  };
+}
+
 /** `offset` null: a tombstone. */
 export function offsetRecord(
   group: string,

@@ -320,6 +320,7 @@ export class GroupCoordinator {
       const plan = planOffsetCommit(groups.get(commit.groupId), commit, {
         nowMs: this.#options.clock.wallMs(),
         metadataLengthMax: this.#options.store.config.number("offset.metadata.max.bytes"),
+        stored: shard.state.offsets,
       });
       if (typeof plan === "number") return plan;
       this.#keepAlive(shard.state, commit);

@@ -2,7 +2,7 @@ import type { Uuid } from "../../../core/base/uuid.ts";
 import type { StateRecord } from "../runtime/state_machine.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import type { NewOffset } from "./committed_offset.ts";
-import { NO_EXPIRY, offsetRecord } from "./committed_offset.ts";
+import { NO_EXPIRY, asPosition, isPosition, offsetRecord } from "./committed_offset.ts";
 import type { Group, OffsetCommitClaim, PartitionJudge } from "./group.ts";
 
 export interface OffsetToCommit {
@@ -32,6 +32,8 @@ export interface CommitRules {
   readonly nowMs: number;
   /** offset.metadata.max.bytes; counted in UTF-16 units, as Kafka does. */
   readonly metadataLengthMax: number;
+  /** The offsets that the commit replaces. */
+  readonly stored?: { get(group: string, topic: string, partition: number): NewOffset | undefined };
 }
 
 /** What to write, and what to answer once that is durable: by topic, then by partition, as asked. */
@@ -76,7 +78,8 @@ export function planOffsetCommit(
       const refusal = judgeOfPartition?.(topic.id, wanted.partition, topic.name) ?? ErrorCode.NONE;
       if (refusal !== ErrorCode.NONE) return withinTransaction(refusal, commit); // D
       const offset = newOffset(topic, wanted, commit, rules.nowMs);
-      records.push(offsetRecord(commit.groupId, topic.name, wanted.partition, offset));
+      const isKept = isPosition(rules.stored?.get(commit.groupId, topic.name, wanted.partition));
+      records.push(offsetRecord(commit.groupId, topic.name, wanted.partition, isKept ? asPosition(offset) : offset));
       ofTopic.push(ErrorCode.NONE);
     }
   }

@@ -3,7 +3,7 @@ import { ZERO_UUID } from "../../../core/base/uuid.ts";
 import type { StateRecord } from "../runtime/state_machine.ts";
 import { NO_PRODUCER_ID } from "../../../core/model/record_batch.ts";
 import type { CommittedOffset } from "./committed_offset.ts";
-import { NO_EXPIRY, offsetRecord } from "./committed_offset.ts";
+import { NO_EXPIRY, isPosition, offsetRecord } from "./committed_offset.ts";
 import type { Group } from "./group.ts";
 import { OffsetMap } from "./offset_map.ts";
 
@@ -153,7 +153,7 @@ export class OffsetStore {
    * What of a group has expired. Cases, for each offset:
    *
    *  A  offsets of this group do not expire now                                      stays
-   *  B  the group is subscribed to the topic                                         stays
+   *  B  the group is subscribed to the topic, or is a library's position in it       stays
    *  C  a transaction holds another offset of the partition back                     stays
    *  D  it has a time of its own, as clients of old could ask for                    goes from that time on
    *  E  otherwise: `retentionMs` after what the group says (its end, or the commit)  goes
@@ -166,9 +166,9 @@ export class OffsetStore {
     }
     let stays = 0;
     for (const [topic, byPartition] of this.#committed.ofGroup(groupId)!) {
-      const isSubscribed = group.isSubscribedTo(topic);
+      const isInUse = group.isSubscribedTo(topic) || byPartition.values().some(isPosition);
       for (const [partition, offset] of byPartition) {
-        const isExpired = !isSubscribed && !this.isUnstable(groupId, topic, partition) &&
+        const isExpired = !isInUse && !this.isUnstable(groupId, topic, partition) &&
           hasExpired(group, offset, nowMs, retentionMs);
         if (isExpired) tombstones.push(offsetRecord(groupId, topic, partition, null));
         else stays++;
