@@ -1,30 +1,22 @@
-/** Warns when the default retention, which nobody has chosen, first deletes records of an embedded log. */
-import { ownTopicConfigs } from "../cluster/metadata/configs/topic_configs.ts";
-import type { Store } from "../cluster/store/store.ts";
+/** The library deletes nothing by time unless the program has set a retention. */
 import type { BrokerConfig } from "../core/config/broker_config.ts";
-import type { Logger } from "../io/logger.ts";
-import { onRetentionByTime } from "../storage/log/logged_retention.ts";
-import { warnProgram } from "./warnings.ts";
+import type { ConfigValues } from "./options.ts";
 
-export const RETENTION_PROPERTIES = ["log.retention.ms", "log.retention.minutes", "log.retention.hours"] as const;
+const RETENTION_PROPERTIES = ["log.retention.ms", "log.retention.minutes", "log.retention.hours"] as const;
+const INT32_MAX = 2 ** 31 - 1;
 
-const WATCHED = new WeakSet<Store>();
+/** For a topic that the program creates, so that it also keeps its records under `millrace serve` or Kafka. */
+export const KEEP_RECORDS = { "retention.ms": "-1" } as const;
 
-export function watchDefaultRetention(store: Store, logger: Logger): void {
-  if (WATCHED.has(store)) return;
-  WATCHED.add(store);
-  const warned = new Set<string>();
-  onRetentionByTime(store.disk, ({ topic: name }) => {
-    const topic = store.image.topic(name);
-    if (topic === undefined || warned.has(name) || isRetentionSet(store.config)) return;
-    const own = ownTopicConfigs(store.image, topic);
-    if (own.has("retention.ms") || own.has("local.retention.ms")) return;
-    warned.add(name);
-    const advice = 'to keep records, open it with config: { "retention.ms": -1 }; any retention.ms ends this warning';
-    warnProgram(logger, `records of topic ${name} were deleted after seven days, the default retention: ${advice}`);
-  });
+export function setsRetention(properties: ConfigValues | undefined): boolean {
+  return RETENTION_PROPERTIES.some((name) => properties?.[name] !== undefined);
 }
 
-function isRetentionSet(config: BrokerConfig): boolean {
-  return RETENTION_PROPERTIES.some((name) => config.isSetAnywhere(name));
+/** The same for every way to open a directory, because the first one's properties stay in force. */
+export function retentionDefaults(properties: ConfigValues | undefined): ConfigValues {
+  return { "offsets.retention.minutes": INT32_MAX, ...(!setsRetention(properties) && { "log.retention.ms": -1 }) };
+}
+
+export function keepsRecords(config: BrokerConfig): boolean {
+  return config.effectiveText("log.retention.ms") === "-1";
 }

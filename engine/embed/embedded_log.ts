@@ -171,7 +171,7 @@ export class EmbeddedLog implements AsyncDisposable {
   }
 
   /**
-   * Reads from `from` up to the high watermark as of the start of the iteration. Throws NOT_LEADER_OR_FOLLOWER if
+   * Reads the records from `from` on that are committed at the start of the iteration. Throws NOT_LEADER_OR_FOLLOWER if
    * the log is closed before the last record.
    */
   read(options: ReadOptions = {}): AsyncGenerator<StoredRecord, void, undefined> {

@@ -36,7 +36,7 @@ export interface ReadOptions {
   readonly maxBytes?: number;
   /** What to do when `from` is not, or no longer, in the log: an error, or start at the oldest. */
   readonly onOutOfRange?: "error" | "earliest";
-  /** "committed" leaves out what aborted transactions wrote, and ends before an open one. */
+  /** "committed" (default) leaves out what aborted transactions wrote, and ends before an open one. */
   readonly isolation?: "uncommitted" | "committed";
   /** Ends the iteration, without an error. */
   readonly signal?: AbortSignal;
@@ -211,7 +211,7 @@ export class LogReader {
   #begin(options: ReadOptions, stop: FollowStop | null): ReadRequest {
     this.#parts.requireOpen();
     requireKnown(options, OPTIONS);
-    const { isolation = "uncommitted", onOutOfRange = "error", signal } = options;
+    const { isolation = "committed", onOutOfRange = "error", signal } = options;
     requireOneOf("isolation", isolation, ["uncommitted", "committed"]);
     requireOneOf("onOutOfRange", onOutOfRange, ["error", "earliest"]);
     requireSignal(signal);

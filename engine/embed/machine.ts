@@ -19,7 +19,8 @@ import type { Store } from "../cluster/store/store.ts";
 import { configTexts } from "./options.ts";
 import type { ConfigValues, OptionTable } from "./options.ts";
 import { openSharedStore } from "./shared_store.ts";
-import { systemDisk } from "../io/system/disk_system.ts";
+import { retentionDefaults, setsRetention } from "./default_retention.ts";
+import { requireLocalPath } from "./local_path.ts";
 
 /** Options for opening a data directory. */
 export interface DirectoryOptions {
@@ -71,7 +72,7 @@ const BROKER_OWN: ReadonlySet<string> = new Set([
 /** @throws UsageError with every bad or unknown property in one line. */
 export function configOf({ flush, properties }: DirectoryOptions, more: ConfigValues): BrokerConfig {
   const mode = flush === undefined ? {} : { "flush.mode": flush };
-  const texts = configTexts({ ...properties, ...more, ...mode });
+  const texts = configTexts({ ...retentionDefaults(properties), ...properties, ...more, ...mode });
   const { config, problems, unknown } = parseBrokerConfig(resolveProperties(new Map(Object.entries(texts))));
   const hintOf = (name: string) => didYouMean(name, knownBrokerConfigs().keys());
   const wrong = [...problems, ...unknown.map((name) => `${name}: no such property${hintOf(name)}`)];
@@ -103,20 +104,20 @@ export async function openStore(
   config: BrokerConfig,
   machine: Machine,
 ): Promise<Store> {
-  // A program whose data is already in such a directory keeps working.
-  if (options.dir === ":memory:" && !systemDisk({ readOnly: true }).exists(options.dir)) {
-    throw new UsageError('":memory:": there is no in-memory mode. Use a temporary directory and flush: "os"');
-  }
+  requireLocalPath(options.dir);
   const store = await openSharedStore({ dir: options.dir, config, ...machine }).catch((error: unknown) => {
     throw isHeldHere(options.dir, error) ? heldHere(options.dir, error) : error;
   });
-  for (const name of [...Object.keys(options.properties ?? {}), "flush.mode"]) {
-    if (BROKER_OWN.has(name) || !config.isSet(name)) continue;
+  const asked = [...Object.keys(options.properties ?? {}), "flush.mode"].filter((name) => config.isSet(name));
+  // It overrides the properties in hours and minutes.
+  if (setsRetention(options.properties)) asked.push("log.retention.ms");
+  for (const name of asked) {
+    if (BROKER_OWN.has(name)) continue;
     const [wanted, inForce] = [config.effectiveText(name), store.config.effectiveText(name)];
     if (wanted === inForce) continue;
     await store.close();
     const where = `${options.dir} is open in this process with ${name}=${inForce}`;
-    throw new UsageError(`${where}: close it first, or do not ask for ${wanted}`);
+    throw new UsageError(`${where}: close it first, or do not ask for ${wanted ?? "another retention"}`);
   }
   return store;
 }

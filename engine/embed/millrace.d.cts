@@ -94,7 +94,8 @@ export interface Topic<Value> {
     /** Appends all of the records or none of them, even if they go to several partitions. */
     append(records: readonly NewRecord<Value>[], options?: TopicAppendOptions): Promise<RecordAddress[]>;
     /**
-     * The latest record of a key, or null if it has none or was deleted. The first use of a key builds the partition's
+     * The latest record of a key, or null if it has none or was deleted. It looks in every partition, and
+     * rejects with UsageError if several have the key and their order is in doubt. The first use of a key builds the
      * key index.
      */
     get(key: string, options?: PartitionOption): Promise<TopicRecord<NonNullable<Value>> | null>;
@@ -363,8 +364,7 @@ export declare class ConflictError extends Error {
  * Opens one partition of a data directory. All opens of a directory in one process share it, including `startBroker`,
  * and each must be closed.
  *
- * As in Kafka, records are deleted after seven days unless `config` sets `retention.ms` (-1 keeps them). `openDatabase`
- * keeps records by default.
+ * Records are kept until you set a retention, such as `retention.ms` in `config`.
  *
  * Rejects with DataDirectoryError (LOCKED if another process has the directory; FOREIGN, NEWER_FORMAT, READ_ONLY,
  * DAMAGED), UsageError, KafkaError (INVALID_TOPIC_EXCEPTION, UNKNOWN_TOPIC_OR_PARTITION, INVALID_CONFIG) or DiskFault.
@@ -381,8 +381,8 @@ export interface OpenLogOptions extends DirectoryOptions {
     /** Kafka topic configs, such as `retention.ms`. They are also applied to an existing topic. */
     readonly config?: ConfigValues;
     /**
-     * Takes no lock and writes nothing, so another process can own the directory. Reads up to the last complete batch in
-     * the files, even if it is not acknowledged yet. The topic must exist.
+     * Takes no lock and writes nothing, so another process can own the directory. Shows no record before it is
+     * fsynced. The topic must exist.
      */
     readonly readOnly?: boolean;
 }
@@ -420,7 +420,7 @@ export declare class EmbeddedLog implements AsyncDisposable {
      */
     appendBatch(bytes: Uint8Array | readonly Uint8Array[], signal?: AbortSignal): Promise<Offset>;
     /**
-     * Reads from `from` up to the high watermark as of the start of the iteration. Throws NOT_LEADER_OR_FOLLOWER if
+     * Reads the records from `from` on that are committed at the start of the iteration. Throws NOT_LEADER_OR_FOLLOWER if
      * the log is closed before the last record.
      */
     read(options?: ReadOptions): AsyncGenerator<StoredRecord, void, undefined>;
@@ -503,7 +503,7 @@ export interface ReadOptions {
     readonly maxBytes?: number;
     /** What to do when `from` is not, or no longer, in the log: an error, or start at the oldest. */
     readonly onOutOfRange?: "error" | "earliest";
-    /** "committed" leaves out what aborted transactions wrote, and ends before an open one. */
+    /** "committed" (default) leaves out what aborted transactions wrote, and ends before an open one. */
     readonly isolation?: "uncommitted" | "committed";
     /** Ends the iteration, without an error. */
     readonly signal?: AbortSignal;

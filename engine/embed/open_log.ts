@@ -4,10 +4,16 @@ import type { TakeField } from "../core/model/records.ts";
 import { ReadOnlyPartition } from "../cluster/store/read_only_partition.ts";
 import { prepareRuntime } from "../io/runtime/prepare.ts";
 import { scans } from "../io/scans.ts";
-import { watchDefaultRetention } from "./default_retention.ts";
+import type { Store } from "../cluster/store/store.ts";
+import type * as Engines from "./database/shared_engine.ts";
+import { KEEP_RECORDS, keepsRecords } from "./default_retention.ts";
+import { syncForeign } from "../io/system/foreign_sync.ts";
+import { CommitDecisions } from "./commit_decisions.ts";
+import { requireReplica } from "./local_replica.ts";
+import { requireLocalPath } from "./local_path.ts";
 import { EmbeddedLog } from "./embedded_log.ts";
 import { DIRECTORY_OPTIONS, configOf, openStore, systemMachine } from "./machine.ts";
-import type { DirectoryOptions } from "./machine.ts";
+import type { DirectoryOptions, Machine } from "./machine.ts";
 import { configTexts, requireOptions } from "./options.ts";
 import type { ConfigValues, OptionTable } from "./options.ts";
 import { warnIfLost } from "./read_only_loss.ts";
@@ -25,8 +31,8 @@ export interface OpenLogOptions extends DirectoryOptions {
   /** Kafka topic configs, such as `retention.ms`. They are also applied to an existing topic. */
   readonly config?: ConfigValues;
   /**
-   * Takes no lock and writes nothing, so another process can own the directory. Reads up to the last complete batch in
-   * the files, even if it is not acknowledged yet. The topic must exist.
+   * Takes no lock and writes nothing, so another process can own the directory. Shows no record before it is
+   * fsynced. The topic must exist.
    */
   readonly readOnly?: boolean;
 }
@@ -44,8 +50,7 @@ const OPTIONS: OptionTable<OpenLogOptions> = {
  * Opens one partition of a data directory. All opens of a directory in one process share it, including `startBroker`,
  * and each must be closed.
  *
- * As in Kafka, records are deleted after seven days unless `config` sets `retention.ms` (-1 keeps them). `openDatabase`
- * keeps records by default.
+ * Records are kept until you set a retention, such as `retention.ms` in `config`.
  *
  * Rejects with DataDirectoryError (LOCKED if another process has the directory; FOREIGN, NEWER_FORMAT, READ_ONLY,
  * DAMAGED), UsageError, KafkaError (INVALID_TOPIC_EXCEPTION, UNKNOWN_TOPIC_OR_PARTITION, INVALID_CONFIG) or DiskFault.
@@ -67,21 +72,32 @@ async function openWritable(options: OpenLogOptions, index: number): Promise<Emb
   const configs = configTexts(options.config ?? {});
   const machine = systemMachine(options.logger);
   const store = await openStore(options, configOf(options, {}), machine);
+  let release = (): Promise<void> => store.close();
   try {
-    watchDefaultRetention(store, machine.logger);
-    const topic = await existingTopic(store, options.topic, options.partitions ?? index + 1, configs);
+    const ofNew = keepsRecords(store.config) ? { ...KEEP_RECORDS, ...configs } : configs;
+    const topic = await existingTopic(store, options.topic, options.partitions ?? index + 1, ofNew);
     requirePartition(topic, index);
     await applyConfigs(store, topic, configs);
     const partition = await servedPartition(store, topic, index);
+    if (partition.log.firstUnstableOffset !== null) {
+      // Nothing else would end a transaction that a crash has left open, and it hides all later records.
+      const engine = await retainEngine(store, machine);
+      release = (): Promise<void> => engine.release(Promise.resolve());
+      await engine.writer.recover();
+    }
     const native = scans();
     const { crc32c } = native;
     const copy: TakeField = (bytes, start, end) => native.copyOf(bytes, start, end);
-    const release = () => store.close();
     return new EmbeddedLog({ ...machine, source: partition, partition, store, crc32c, copy, release });
   } catch (error) {
-    await store.close();
+    await release();
     throw error;
   }
+}
+
+/** Releasing the engine closes `store`. Most programs that use only `openLog` start without this code. */
+function retainEngine(store: Store, machine: Machine): Promise<Engines.SharedEngine> {
+  return (require("./database/shared_engine.ts") as typeof Engines).SharedEngine.retain(store, machine);
 }
 
 async function openReadOnly(options: OpenLogOptions, index: number): Promise<EmbeddedLog> {
@@ -91,12 +107,20 @@ async function openReadOnly(options: OpenLogOptions, index: number): Promise<Emb
   const { dir, topic } = options;
   const machine = systemMachine(options.logger);
   const disk = systemDisk({ readOnly: true });
+  requireLocalPath(dir);
   if (!disk.exists(dir)) throw new UsageError(`${dir}: there is no such directory`);
-  const directory = new ForeignDirectory(disk, machine.clock, dir);
-  const source = ReadOnlyPartition.open({ ...machine, disk, directory, topic, index });
+  const directory = new ForeignDirectory(disk, machine.clock, dir, syncForeign);
+  const image = directory.image.get();
+  const found = image.topic(topic);
+  if (found?.partitions[index] !== undefined) requireReplica(directory, image, found, index);
+  const decisions = new CommitDecisions({ ...machine, disk, directory });
+  const source = ReadOnlyPartition.open({ ...machine, disk, directory, topic, index, decision: decisions.current }, image);
   warnIfLost(directory, source, machine.logger);
   const { crc32c } = scans();
   const copy: TakeField = (bytes, start, end) => scans().copyOf(bytes, start, end);
-  const release = async () => source.close();
+  const release = async (): Promise<void> => {
+    source.close();
+    decisions.close();
+  };
   return new EmbeddedLog({ ...machine, source, partition: null, store: null, crc32c, copy, release });
 }

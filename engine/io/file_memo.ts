@@ -15,6 +15,8 @@ export interface FileMemoOptions<Value> {
   /** The files and directories that `load` reads. They need not exist. */
   readonly paths: () => readonly string[];
   readonly load: () => Value;
+  /** How long unchanged mtimes are believed. */
+  readonly trustMs?: number;
 }
 
 /** A value that is derived from another process's files, and loaded again only if they may have changed. */
@@ -37,7 +39,7 @@ export class FileMemo<Value> {
 
   /** Throws DiskFault, and whatever `load` throws. */
   get(): Value {
-    const { clock, load } = this.#options;
+    const { clock, load, trustMs = TRUST_MS } = this.#options;
     if (clock === null) return load();
     if (this.isCurrent) return this.#known!.value;
     this.forget();
@@ -47,7 +49,7 @@ export class FileMemo<Value> {
     }
     const isSettled = clock.monotonicMs() >= this.#seen.settledMs;
     const value = load();
-    if (isSettled) this.#known = { value, facts, untilMs: clock.monotonicMs() + TRUST_MS };
+    if (isSettled) this.#known = { value, facts, untilMs: clock.monotonicMs() + trustMs };
     return value;
   }
 

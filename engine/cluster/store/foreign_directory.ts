@@ -6,7 +6,9 @@ import { keepProcessAlive } from "../../io/keep_alive.ts";
 import { CLEAN_SHUTDOWN_FILE } from "../../storage/directory/clean_shutdown.ts";
 import { ANY_NODE, inspectDirectory } from "../../storage/directory/directory_state.ts";
 import { refuseMachine } from "../../storage/directory/machine_directory.ts";
+import type { MetaProperties } from "../../storage/directory/meta_properties.ts";
 import { StoredVerdicts } from "../../storage/directory/stored_verdicts.ts";
+import { JournalFollower } from "../../storage/journal/journal_follower.ts";
 import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 import { ForeignCheckpoints } from "../../storage/log/foreign_checkpoints.ts";
 import { refuseLost, topicsWithoutMetadata } from "./lost_metadata.ts";
@@ -15,6 +17,8 @@ import { loadMetadata } from "../metadata/log/metadata_reader.ts";
 
 /** How often a waiting reader checks for new records: no more than a person notices. */
 const POLL_MS = 20;
+/** Every read asks for the metadata, which can be large. */
+const IMAGE_TRUST_MS = 60_000;
 
 /**
  * What the readers of a data directory share while another process may own it. Its top-level files describe all
@@ -27,23 +31,34 @@ export class ForeignDirectory {
   readonly stored: FileMemo<StoredVerdicts>;
   /** For an open partition. */
   readonly checkpoints: ForeignCheckpoints;
+  readonly journal: JournalFollower;
+  /** Fsyncs a file or directory. Throws DiskFault. */
+  readonly sync: (path: string) => void;
   readonly #disk: Disk;
   readonly #clock: Clock;
   readonly #polls = new Set<() => void>();
   #stopPolling: Cancel[] = [];
+  #meta: MetaProperties | null = null;
 
-  constructor(disk: Disk, clock: Clock, path: string) {
+  constructor(disk: Disk, clock: Clock, path: string, sync: (path: string) => void) {
     const dir = (this.dir = disk.realPath(path));
     const folder = `${dir}/${METADATA_LOG_DIRECTORY}`;
     const paths = () => [
       folder,
       ...(disk.isDirectory(folder) ? disk.list(folder) : []).map((name) => `${folder}/${name}`),
     ];
-    this.image = new FileMemo({ disk, clock, paths, load: () => readImage(disk, dir) });
+    this.image = new FileMemo({ disk, clock, paths, trustMs: IMAGE_TRUST_MS, load: () => this.#readImage() });
     this.stored = new FileMemo({ disk, clock, paths: () => [dir], load: () => new StoredVerdicts(disk, dir) });
     this.checkpoints = new ForeignCheckpoints(disk, clock, dir);
+    this.journal = new JournalFollower(disk, dir);
+    this.sync = sync;
     this.#disk = disk;
     this.#clock = clock;
+  }
+
+  /** Valid once `image` has been read. */
+  get meta(): MetaProperties {
+    return this.#meta!;
   }
 
   /** Its last owner has closed it. One that was killed leaves no such evidence. */
@@ -61,13 +76,15 @@ export class ForeignDirectory {
       if (this.#polls.delete(check) && this.#polls.size === 0) for (const stop of this.#stopPolling) stop();
     };
   }
-}
 
-function readImage(disk: Disk, dir: string): MetadataImage {
-  if (inspectDirectory(disk, dir, ANY_NODE).meta === null) {
-    throw new DataDirectoryError("FOREIGN", `${dir} holds no data directory: there is nothing to read`);
+  #readImage(): MetadataImage {
+    const [disk, { dir }] = [this.#disk, this];
+    const { meta } = inspectDirectory(disk, dir, ANY_NODE);
+    if (meta === null)
+      throw new DataDirectoryError("FOREIGN", `${dir} holds no data directory: there is nothing to read`);
+    this.#meta = meta;
+    refuseMachine(disk, dir);
+    refuseLost(dir, topicsWithoutMetadata(disk, dir));
+    return loadMetadata(disk, `${dir}/${METADATA_LOG_DIRECTORY}`, null).image;
   }
-  refuseMachine(disk, dir);
-  refuseLost(dir, topicsWithoutMetadata(disk, dir));
-  return loadMetadata(disk, `${dir}/${METADATA_LOG_DIRECTORY}`, null).image;
 }

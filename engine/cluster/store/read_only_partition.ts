@@ -13,6 +13,8 @@ import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import type { FetchPlan, Isolation, PartitionWaiter } from "../../storage/partition/partition.ts";
 import { journaledRuns } from "../../storage/journal/journaled_runs.ts";
 import { ReadOnlyTransactions } from "../../storage/log/read_only_transactions.ts";
+import type { CommitDecision } from "../../storage/log/read_only_transactions.ts";
+import { ReadOnlySync } from "../../storage/log/read_only_sync.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import type { ForeignDirectory } from "./foreign_directory.ts";
 
@@ -25,6 +27,8 @@ export interface ReadOnlyOptions {
   readonly index: number;
   /** The getters do not look at the files: the caller uses `refresh`. */
   readonly isRefreshManual?: boolean;
+  /** Reads the commit that is under way, if any. It returns the same object for as long as that commit lasts. */
+  readonly decision?: () => CommitDecision | null;
 }
 
 /**
@@ -43,6 +47,8 @@ export class ReadOnlyPartition {
   readonly #isRefreshManual: boolean;
   readonly #directory: ForeignDirectory;
   readonly #waiters = new Set<PartitionWaiter>();
+  readonly #decision: () => CommitDecision | null;
+  #isDecisionCurrent = false;
   #stopPolling: Cancel | null = null;
 
   /**
@@ -62,8 +68,13 @@ export class ReadOnlyPartition {
           : `topic ${name} has ${count} partitions, numbered from 0: there is no partition ${index}`,
       );
     }
-    const damage = directory.stored.get().damageOf(name, index, "kill");
+    const stored = directory.stored.get();
+    const damage = stored.damageOf(name, index, "kill");
     if (damage !== null) throw damage;
+    const folder = partitionDirectoryName(name, index);
+    const journal = directory.journal.watch(topic.id, folder);
+    const journaled = journaledRuns(disk, dir, `${folder}/`);
+    if (journaled.size > 0) directory.journal.adoptUnreceipted(directory.sync);
     return new ReadOnlyPartition(options, topic.id, new ReadOnlyLog({
       clock: options.clock,
       checkpoints: directory.checkpoints,
@@ -73,7 +84,9 @@ export class ReadOnlyPartition {
       topic: name,
       partition: index,
       topicId: topic.id,
-      journaled: journaledRuns(disk, dir, `${partitionDirectoryName(name, index)}/`),
+      journaled,
+      journal,
+      sync: new ReadOnlySync(directory.sync, stored.checkpoints.of(name, index).recoveryPoint),
     }));
   }
 
@@ -86,10 +99,12 @@ export class ReadOnlyPartition {
     this.#heldBack = new HeldBackRecords(log, this.#transactions);
     this.#isRefreshManual = options.isRefreshManual === true;
     this.#directory = options.directory;
+    this.#decision = options.decision ?? ((): null => null);
   }
 
   refresh(): void {
     this.log.refresh();
+    this.#isDecisionCurrent = false;
   }
 
   /** The end of the last whole batch. Looks at the files. */
@@ -99,12 +114,30 @@ export class ReadOnlyPartition {
   }
 
   get lastStableOffset(): Offset {
-    return this.isGone ? this.log.logEndOffset : this.#transactions.lastStableOffset;
+    if (!this.isGone) this.#applyDecision();
+    return this.log.isGone ? this.log.logEndOffset : this.#transactions.lastStableOffset;
+  }
+
+  /** See ReadOnlyTransactions. */
+  endAsOf(from: number, timestamp: number): { readonly end: number; readonly latest: number } {
+    if (this.lastStableOffset <= from) return { end: from, latest: timestamp };
+    return this.#transactions.endAsOf(from, timestamp);
+  }
+
+  /** The markers of a commit reach its partitions one by one, so another partition may show it already. */
+  #applyDecision(): void {
+    if (this.#isDecisionCurrent || this.#transactions.lastStableOffset === this.log.logEndOffset) return;
+    const decision = this.#decision();
+    // If no commit is under way, or no longer this one, the markers of the last are in the files.
+    this.log.refresh();
+    if (decision !== null && this.#decision() === decision) this.#transactions.commit(decision);
+    else if (decision !== null) this.log.refresh();
+    this.#isDecisionCurrent = true;
   }
 
   /** No record from here on is plain or committed. An open transaction can keep the last stable offset below it. */
   get decidedEnd(): Offset {
-    return this.isGone ? this.log.logEndOffset : this.#heldBack.endOffset;
+    return this.lastStableOffset === this.log.logEndOffset ? this.log.logEndOffset : this.#heldBack.endOffset;
   }
 
   /** The topic was deleted. Looks at the files. */

@@ -52,7 +52,8 @@ export interface Topic<Value> {
   /** Appends all of the records or none of them, even if they go to several partitions. */
   append(records: readonly NewRecord<Value>[], options?: TopicAppendOptions): Promise<RecordAddress[]>;
   /**
-   * The latest record of a key, or null if it has none or was deleted. The first use of a key builds the partition's
+   * The latest record of a key, or null if it has none or was deleted. It looks in every partition, and
+   * rejects with UsageError if several have the key and their order is in doubt. The first use of a key builds the
    * key index.
    */
   get(key: string, options?: PartitionOption): Promise<TopicRecord<NonNullable<Value>> | null>;

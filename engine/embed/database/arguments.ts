@@ -1,5 +1,6 @@
 /** Validates arguments for callers without a type checker. All functions throw UsageError. */
 import { UsageError } from "../../core/model/errors.ts";
+import { requireLocalPath } from "../local_path.ts";
 import type { ProgressOption } from "./repair/api.ts";
 
 export function requireCount(name: string, value: number | undefined, min = 0): void {
@@ -28,6 +29,7 @@ export function listOf<Item>(items: Item | readonly Item[]): readonly Item[] {
 
 export function requireDirectory(dir: string, example: string): void {
   if (typeof dir !== "string" || dir === "") throw new UsageError(`give the path of the data directory: ${example}`);
+  requireLocalPath(dir);
 }
 
 export function progressOf({ onProgress }: ProgressOption): (step: string, done: number, total: number) => void {

@@ -7,7 +7,7 @@ import { REMOTE_METADATA_TOPIC, isInternalTopic } from "../../core/model/topic_n
 import { keepingAlive } from "../../io/keep_alive.ts";
 import { prepareRuntime } from "../../io/runtime/prepare.ts";
 import { OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC } from "../../server/coordinators/runtime/internal_topic.ts";
-import { RETENTION_PROPERTIES } from "../default_retention.ts";
+import { KEEP_RECORDS, setsRetention } from "../default_retention.ts";
 import { damageOfTopic } from "../internal_damage.ts";
 import { configOf, openStore, systemMachine } from "../machine.ts";
 import type { Machine } from "../machine.ts";
@@ -38,14 +38,11 @@ export async function open(dir: string, options: DatabaseOptions): Promise<Datab
   if (options.readOnly === true) return openReadOnly(dir, options);
   const directory = { ...options, dir };
   prepareRuntime({ writes: directory, listens: false });
-  const keepsRecords = !RETENTION_PROPERTIES.some((name) => options.properties?.[name] !== undefined);
   const machine = systemMachine(options.logger);
-  // The property protects existing topics while the database is open, and the config protects new ones for good.
-  const defaults = { ...SPACE_DEFAULTS, ...(keepsRecords && { "log.retention.ms": -1 }) };
-  const config = configOf({ ...directory, properties: { ...defaults, ...options.properties } }, {});
+  const config = configOf({ ...directory, properties: { ...SPACE_DEFAULTS, ...options.properties } }, {});
   spendReserveIfFull({ dir, disk: systemDisk({ readOnly: false }) });
   const store = await keepingAlive(openStore(directory, config, machine));
-  return databaseOn(store, machine, keepsRecords ? { "retention.ms": -1 } : {});
+  return databaseOn(store, machine, setsRetention(options.properties) ? {} : KEEP_RECORDS);
 }
 
 function openReadOnly(dir: string, options: DatabaseOptions): Database {

@@ -12,6 +12,8 @@ export interface Engine {
   /** Like `image`, but reads the metadata again if another process owns it. */
   currentImage(): MetadataImage;
   onImage(listener: () => void): Cancel;
+  /** Only in another process: throws KafkaError if the directory may lack records of the topic. */
+  requireWhole?(topic: TopicImage): void;
   openTopic(topic: TopicImage): Promise<OpenPartition[]>;
   /** Throws KafkaError or DataDirectoryError. */
   openPartition(topic: TopicImage, index: number): OpenPartition;

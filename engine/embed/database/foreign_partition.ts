@@ -9,6 +9,7 @@ import type { Machine } from "../machine.ts";
 import { OpenPartition, closedError } from "./open_partition.ts";
 
 const POLL_MS = 20;
+const PASSES_MAX = 1_000;
 /** Far below a transaction's timeout, because without the lock a killed owner looks like an idle one. */
 const SILENCE_MS_MAX = 10_000;
 
@@ -55,4 +56,25 @@ export class ForeignPartition extends OpenPartition<ReadOnlyPartition> {
     const text = `an open transaction at offset ${this.partition.lastStableOffset} of ${this.name} hides later writes`;
     return new KafkaError(ErrorCode.REQUEST_TIMED_OUT, `${text}: ${advice}`);
   }
+}
+
+/**
+ * Another process's partitions are looked at one by one, so `ends` may include only a part of an atomic write. All
+ * markers of a write have one timestamp, so this adds the writes up to now until a whole pass finds no more of them.
+ */
+export async function withWholeWrites(
+  targets: readonly ForeignPartition[],
+  ends: readonly number[],
+  catchUp: () => Promise<unknown>,
+): Promise<number[]> {
+  let timestamp: number = targets[0]!.machine.clock.wallMs();
+  for (let [pass, known] = [0, [...ends]]; pass < PASSES_MAX; pass++) {
+    await catchUp();
+    const found = targets.map(({ partition }, at) => partition.endAsOf(known[at]!, timestamp));
+    if (found.every(({ end }, at) => end === known[at])) return known;
+    known = found.map(({ end }) => end);
+    for (const { latest } of found) timestamp = Math.max(timestamp, latest);
+  }
+  const text = `topic ${targets[0]!.partition.topic} keeps getting atomic writes from the past`;
+  throw new KafkaError(ErrorCode.REQUEST_TIMED_OUT, `${text}: check the clock of its owner, and read again`);
 }

@@ -20,7 +20,18 @@ export function encodeJson(value: unknown): Uint8Array {
   if (isBytes(value)) throw new TypeError('for a Uint8Array, open the topic with values: "bytes"');
   if (text === "{}") refuseKinds(OPAQUE_ALONE, "", value);
   if (text.includes("{}")) JSON.stringify(value, (name, part: unknown) => (refuseKinds(OPAQUE, name, part), part));
+  if (text.includes("null")) JSON.stringify(value, refuseNulled);
   return utf8Of(text);
+}
+
+/** A replacer for JSON.stringify, which has already turned an invalid Date into null when it calls one. */
+function refuseNulled(this: Readonly<Record<string, unknown>>, name: string, part: unknown): unknown {
+  const isDate = part === null && Object.prototype.toString.call(this[name]) === "[object Date]";
+  const isNumber = typeof part === "number" || part instanceof Number;
+  if (!isDate && (!isNumber || Number.isFinite(Number(part)))) return part;
+  throw new TypeError(
+    `JSON would store the ${String(isDate ? this[name] : part)} in "${name}" as null: convert it first`,
+  );
 }
 
 function refuseKinds(kinds: ReadonlySet<string>, name: string, part: unknown): void {

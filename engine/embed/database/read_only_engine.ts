@@ -6,6 +6,9 @@ import { Lifetime } from "../../io/async/lifetime.ts";
 import { ignore } from "../../io/async/wait.ts";
 import type { Cancel } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
+import { syncForeign } from "../../io/system/foreign_sync.ts";
+import { CommitDecisions } from "../commit_decisions.ts";
+import { requireWholeTopic } from "../local_replica.ts";
 import type { Machine } from "../machine.ts";
 import { lossOf } from "../read_only_loss.ts";
 import type { Engine } from "./engine.ts";
@@ -20,6 +23,7 @@ const DELETED_SHARE_MAX = 0.1;
 const METADATA_TIME_SHARE = 0.01;
 /** A pause of the process during one reading must not put off the next for long. */
 const METADATA_MS_MAX = 10_000;
+const METADATA_READS_MAX = 3;
 
 /** Reads the committed records of a data directory without its lock, and changes nothing in it. */
 export class ReadOnlyEngine implements Engine {
@@ -28,29 +32,44 @@ export class ReadOnlyEngine implements Engine {
   image: MetadataImage;
   readonly #disk: Disk;
   readonly #directory: ForeignDirectory;
+  readonly #decisions: CommitDecisions;
   readonly #lifetime: Lifetime;
   readonly #partitions = new Map<string, ForeignPartition>();
   #nextMetadataMs = 0;
 
-  constructor(disk: Disk, dir: string, machine: Machine) {
+  constructor(disk: Disk, dir: string, machine: Machine, sync = syncForeign) {
     if (!disk.exists(dir)) throw new UsageError(`${dir}: there is no such directory`);
     this.machine = machine;
     this.#disk = disk;
-    this.#directory = new ForeignDirectory(disk, machine.clock, dir);
+    this.#directory = new ForeignDirectory(disk, machine.clock, dir, sync);
+    this.#decisions = new CommitDecisions({ ...machine, disk, directory: this.#directory });
     this.#lifetime = new Lifetime(machine.clock);
     this.image = this.currentImage();
     this.#sweepLater();
   }
 
   currentImage(): MetadataImage {
-    return (this.image = this.#directory.image.get());
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return (this.image = this.#directory.image.get());
+      } catch (error) {
+        // The owner may have replaced a file of the metadata while it was read.
+        const isOfFiles = error instanceof KafkaError || error instanceof DataDirectoryError;
+        if (!isOfFiles || attempt === METADATA_READS_MAX) throw error;
+      }
+    }
   }
 
   onImage(): Cancel {
     return ignore;
   }
 
+  requireWhole(topic: TopicImage): void {
+    requireWholeTopic(this.#directory, this.image, topic);
+  }
+
   async openTopic(topic: TopicImage): Promise<OpenPartition[]> {
+    this.requireWhole(topic);
     return topic.partitions.map((_, index) => this.openPartition(topic, index));
   }
 
@@ -67,6 +86,7 @@ export class ReadOnlyEngine implements Engine {
       await opened.close();
       opened.partition.close();
     }
+    this.#decisions.close();
   }
 
   #sweepLater(): void {
@@ -87,6 +107,9 @@ export class ReadOnlyEngine implements Engine {
         if (!(error instanceof KafkaError)) throw error;
       }
     }
+    await this.#decisions.closeDeletedFiles().catch((error: unknown) => {
+      if (!(error instanceof KafkaError)) throw error;
+    });
     await this.#closeDeletedEmptyLogs();
     this.#sweepLater();
   }
@@ -115,7 +138,7 @@ export class ReadOnlyEngine implements Engine {
   #open(topic: string, index: number): ForeignPartition {
     const [disk, directory, { machine }] = [this.#disk, this.#directory, this];
     const partition = ReadOnlyPartition.open(
-      { ...machine, disk, directory, topic, index, isRefreshManual: true },
+      { ...machine, disk, directory, topic, index, isRefreshManual: true, decision: this.#decisions.current },
       this.image,
     );
     const loss = lossOf(directory, partition);

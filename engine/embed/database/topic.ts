@@ -11,6 +11,7 @@ import type {
   TopicRecord,
 } from "./api.ts";
 import { requireCount } from "./arguments.ts";
+import { holdersOf, latestOf } from "./key_lookup.ts";
 import { SearchKey } from "./keys/index_part.ts";
 import { owned } from "./owned_partition.ts";
 import { StoredPosition } from "./position.ts";
@@ -60,9 +61,8 @@ export class TopicHandle {
     }
     requireKnown<object>(options, { partition: null, ifLastOffset: null });
     requireCount("ifLastOffset", options.ifLastOffset ?? 0);
-    const bytes = encodeText("the key", key);
-    const target = owned(topic.#partitions.ofKey(bytes, options.partition));
-    return new LastOffsetCondition(target, new SearchKey(bytes, key), options.ifLastOffset);
+    const search = new SearchKey(encodeText("the key", key), key);
+    return new LastOffsetCondition(topic.#partitions, options.partition, search, options.ifLastOffset);
   }
 
   get partitionCount(): number {
@@ -82,11 +82,17 @@ export class TopicHandle {
   async get(key: string, options: PartitionOption = NO_OPTIONS): Promise<TopicRecord<unknown> | null> {
     this.#partitions.session.requireOpen();
     if (options !== NO_OPTIONS) requireKnown(options, PARTITION_OPTION);
-    const bytes = encodeText("the key", key);
-    const target = this.#partitions.ofKey(bytes, options.partition);
-    target.refresh();
-    const found = target.withIndex((index) => index.latest(new SearchKey(bytes, key), this.#codec.parse !== undefined));
-    const record = found instanceof Promise ? await found.catch(this.#partitions.session.rethrow) : found;
+    const search = new SearchKey(encodeText("the key", key), key);
+    this.#partitions.refresh();
+    let target = this.#partitions.ofKey(search.bytes, options.partition);
+    const { all, session } = this.#partitions;
+    if (options.partition === undefined && all.length > 1) {
+      const latest = latestOf(search, await holdersOf(search, all).catch(session.rethrow), target);
+      if (latest === null || latest.location.isTombstone) return null;
+      ({ target } = latest);
+    } else target.refresh();
+    const found = target.withIndex((index) => index.latest(search, this.#codec.parse !== undefined));
+    const record = found instanceof Promise ? await found.catch(session.rethrow) : found;
     return record === null ? null : decodeRecord(this.name, target.partition.index, record, this.#codec, key);
   }
 

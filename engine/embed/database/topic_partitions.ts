@@ -30,12 +30,18 @@ export class TopicPartitions {
     const topic = image.topicById(this.id);
     if (topic === undefined)
       throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${this.name} was deleted`);
-    // A broker in this process may have added partitions.
+    engine.requireWhole?.(topic);
+    // A broker may have added partitions.
     for (let index = this.#all.length; index < topic.partitions.length; index++) {
       this.#all = [...this.#all, engine.openPartition(topic, index)];
     }
     this.#image = image;
     return this.#all;
+  }
+
+  /** Each read begins with this, because another process may have changed the metadata. */
+  refresh(): void {
+    this.session.engine.currentImage();
   }
 
   /** `index` may be left out if the topic has one partition. */

@@ -350,6 +350,9 @@ export class Journal implements Syncer {
       await this.#pair.current.reserve(block.pageBytes);
       mayBeDurable = true;
       await this.#write(block, entries);
+      // A reader in another process that has seen one part finds the others by the receipt.
+      const receipts = this.#pair.current.receiptsWritten();
+      if (receipts instanceof Promise) await receipts;
       for (const { store, tail } of entries) {
         const storing = tail.log.failure === null ? store() : undefined;
         if (storing instanceof Promise) await storing;

@@ -97,6 +97,10 @@ export class JournalFile {
     this.#receipts.add(this.#use, end, entries);
   }
 
+  receiptsWritten(): Soon<void> {
+    return this.#receipts.written();
+  }
+
   /** Nothing in it is ever replayed once this resolves. */
   async void(): Promise<void> {
     assert(this.logs.size === 0, "a journal file made void while logs need it", this.logs.size);

@@ -10,7 +10,7 @@
  */
 import { readInt64, writeInt64 } from "../../core/base/int64.ts";
 import { DiskFault } from "../../core/model/errors.ts";
-import type { Disk, DiskFile } from "../../io/disk.ts";
+import type { Disk, DiskFile, Soon } from "../../io/disk.ts";
 import { attempt } from "../../io/file_steps.ts";
 import { scans } from "../../io/scans.ts";
 import type { AppendedBytes } from "../segment/syncer.ts";
@@ -22,6 +22,7 @@ import { newBytes } from "../../io/small_arrays.ts";
 export const RECEIPTS_SUFFIX = ".receipts";
 
 const USE_AT = 64;
+export const USE_END = USE_AT + BLOCK_HEADER_BYTES;
 const END_BYTES = 8;
 
 export interface LogEnd extends Place {
@@ -38,27 +39,41 @@ export interface Receipts {
 
 /** `path` is that of the journal file. Null: its receipts are missing or unreadable. Throws DiskFault. */
 export function readReceipts(disk: Disk, path: string): Receipts | null {
-  const { crc32c } = scans();
   const bytes = disk.readAll(path + RECEIPTS_SUFFIX) ?? new Uint8Array(0);
-  const use = readBlock(bytes.subarray(USE_AT), crc32c);
+  const use = useIn(bytes);
   if (use === null) return null;
-  const receipts: Uint8Array[] = [];
-  for (let at = PAGE_BYTES; ;) {
-    const block = readBlock(bytes.subarray(at), crc32c);
-    if (block?.generation !== use.generation || block.key !== use.key) break;
-    receipts.push(bytes.subarray(at, (at += block.length)));
-  }
+  const receipts = receiptsIn(bytes.subarray(PAGE_BYTES), use);
   const last = receipts.at(-1);
   return {
     use,
-    durableBytes: last === undefined ? 0 : readInt64(last, last.length - END_BYTES),
+    durableBytes: last === undefined ? 0 : blockEndOf(last),
     *ends(): Generator<LogEnd, void, undefined> {
-      for (const receipt of receipts) {
-        for (const entry of readEntries(receipt, receipt.length - END_BYTES))
-          yield { ...entry, endOffset: entry.position };
-      }
+      for (const receipt of receipts) yield* endsOf(receipt);
     },
   };
+}
+
+/** `bytes` are the first of the file. */
+export function useIn(bytes: Uint8Array): Use | null {
+  return readBlock(bytes.subarray(USE_AT), scans().crc32c);
+}
+
+/** The whole receipts of this use that `bytes` begin with. */
+export function receiptsIn(bytes: Uint8Array, use: Use): Uint8Array[] {
+  const receipts: Uint8Array[] = [];
+  for (let at = 0; ;) {
+    const block = readBlock(bytes.subarray(at), scans().crc32c);
+    if (block?.generation !== use.generation || block.key !== use.key) return receipts;
+    receipts.push(bytes.subarray(at, (at += block.length)));
+  }
+}
+
+export function blockEndOf(receipt: Uint8Array): number {
+  return readInt64(receipt, receipt.length - END_BYTES);
+}
+
+export function* endsOf(receipt: Uint8Array): Generator<LogEnd, void, undefined> {
+  for (const entry of readEntries(receipt, receipt.length - END_BYTES)) yield { ...entry, endOffset: entry.position };
 }
 
 /** Before a journal file is removed, so that no reader misses its blocks. The use stays. Throws DiskFault. */
@@ -84,7 +99,7 @@ export class ReceiptWriter {
   /** Once this resolves, no block of an earlier use is replayed. Rejects with a DiskFault. */
   async begin(use: Use): Promise<void> {
     while (this.#writing !== null) await this.#writing;
-    const header = new Uint8Array(USE_AT + BLOCK_HEADER_BYTES);
+    const header = new Uint8Array(USE_END);
     sealBlock(header.subarray(USE_AT), BLOCK_HEADER_BYTES, use, scans().crc32c);
     // The truncation spares the fsync all receipts that are still in the page cache.
     await (this.#position > PAGE_BYTES ? this.#file.truncateSoon(PAGE_BYTES) : this.#file.createSoon("keep"));
@@ -104,6 +119,11 @@ export class ReceiptWriter {
     sealBlock(receipt, length, use, scans().crc32c);
     this.#pending.push(receipt);
     if (this.#writing === null) this.#write();
+  }
+
+  /** Resolves when other processes can read the receipts that were added. */
+  written(): Soon<void> {
+    return this.#writing?.then(() => this.written());
   }
 
   remove(): Promise<void> {

@@ -1,15 +1,8 @@
 import { isOffloaded, withLocalRetention } from "../../core/config/log_config.ts";
-import type { Disk, Soon } from "../../io/disk.ts";
+import type { Soon } from "../../io/disk.ts";
 import { andThen } from "../../io/file_steps.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Log } from "./log.ts";
-
-const LISTENERS = new WeakMap<Disk, (log: Log) => void>();
-
-/** Calls `listener` whenever a time limit has deleted segments of a log on this disk. */
-export function onRetentionByTime(disk: Disk, listener: (log: Log) => void): void {
-  LISTENERS.set(disk, listener);
-}
 
 /** Runs Log.retention.enforce and logs why segments were deleted. Returns true if more are due. */
 export function enforceAndTell(
@@ -29,7 +22,6 @@ export function enforceAndTell(
     const isBySize = retentionBytes >= 0 && sizeBytes >= retentionBytes;
     const limit = isBySize ? `${kind}.bytes is ${retentionBytes}` : `${kind}.ms is ${retentionMs}`;
     const isByLimit = log.localStartOffset !== startBefore || firstBase <= log.retention.expiredBelow;
-    if (!isBySize && isByLimit) LISTENERS.get(log.disk)?.(log);
     const reason = isByLimit ? limit : "their records were deleted";
     const bytes = deleted.reduce((sum, { readableBytes }) => sum + readableBytes, 0);
     logger.info("old segments deleted", { topic, partition, reason, bytes, logStartOffset });

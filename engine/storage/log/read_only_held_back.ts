@@ -1,8 +1,8 @@
 import type { Offset } from "../../core/model/offsets.ts";
 import { CONTROL_BIT, TRANSACTIONAL_BIT } from "../../core/model/record_batch.ts";
 import { HeaderScanner } from "../segment/header_scanner.ts";
-import { positionOf } from "../segment/segment_lookup.ts";
 import type { ReadOnlyLog } from "./read_only_log.ts";
+import { headersFrom } from "./read_only_transactions.ts";
 import type { ReadOnlyTransactions } from "./read_only_transactions.ts";
 
 /** Finds the plain and committed records that an open transaction holds back in another process's log. */
@@ -30,19 +30,10 @@ export class HeldBackRecords {
       this.#scannedEnd = lastStableOffset;
       this.#decidedEnd = 0;
     }
-    if (this.#scannedEnd < logEndOffset) this.#scan();
-    return Math.max(this.#decidedEnd, lastStableOffset) as Offset;
-  }
-
-  #scan(): void {
-    const scanner = this.#scanner;
-    for (const segment of this.#log.readableSegments) {
-      if (segment.readableEnd <= this.#scannedEnd) continue;
-      const position = positionOf(segment, this.#scannedEnd as Offset, scanner);
-      if (position < 0) continue;
-      scanner.start(segment.file, position, segment.readableBytes);
-      while (scanner.next()) this.#take(scanner);
-    }
+    if (logEndOffset === lastStableOffset) return lastStableOffset;
+    for (const batch of headersFrom(this.#log, this.#scannedEnd, this.#scanner)) this.#take(batch);
+    const unmarkedEnd = this.#undecidedEnds.get(this.#transactions.unmarked?.producerId ?? NaN) ?? 0;
+    return Math.max(this.#decidedEnd, unmarkedEnd, lastStableOffset) as Offset;
   }
 
   #take({ attributes, lastOffset, producerId }: HeaderScanner): void {

@@ -19,11 +19,21 @@ import { LOG_SUFFIX, SWAP_SUFFIX, parseSegmentFileName, segmentPath } from "../s
 import type { SegmentFileState } from "../segment/segment_names.ts";
 import { findTimestamp } from "./timestamp_lookup.ts";
 import type { TimestampHit } from "./timestamp_lookup.ts";
-import type { JournaledRun } from "../segment/journaled_run.ts";
+import type { ReadOnlySync } from "./read_only_sync.ts";
+import { JournaledRun } from "../segment/journaled_run.ts";
 import type { Clock } from "../../io/clock.ts";
 import { FileMemo } from "../../io/file_memo.ts";
 import { ForeignCheckpoints } from "./foreign_checkpoints.ts";
 import { LOG_OVERHEAD_BYTES, batchBytesOf } from "../../core/model/record_batch.ts";
+
+/** What the owner's journal has of one log. */
+export interface JournalWatch {
+  /** The journal has the records below it. */
+  durableEnd(): number;
+  /** The entries that `durableEnd` has found, in order. Their paths are within the data directory. */
+  entriesBeyond(offset: number): readonly { path: string; position: number; bytes: Uint8Array }[];
+  close(): void;
+}
 
 export interface ReadOnlyLogOptions {
   readonly disk: Disk;
@@ -36,6 +46,10 @@ export interface ReadOnlyLogOptions {
   readonly topicId: Uuid;
   /** From `journaledRuns`, called just before. */
   readonly journaled?: ReadonlyMap<string, JournaledRun>;
+  /** Adds the blocks that follow `journaled`. The log closes it. */
+  readonly journal?: JournalWatch;
+  /** With it, no record is shown before it is durable. */
+  readonly sync?: ReadOnlySync;
   /** With these, a refresh reads only the files whose mtime has changed. */
   readonly clock?: Clock;
   readonly checkpoints?: ForeignCheckpoints;
@@ -148,6 +162,8 @@ export class ReadOnlyLog {
 
   #refresh(): void {
     if (this.#isGone) return;
+    // Before the segments are read: whatever has left the journal by now is in them.
+    const journaledEnd = this.#options.journal?.durableEnd() ?? 0;
     // The owner drops this entry once it has deleted the segments before it, so the listing comes second.
     const checkpointed = this.#checkpointed("starts") ?? 0;
     if (!this.#listing.get()) {
@@ -159,6 +175,8 @@ export class ReadOnlyLog {
     if (tail === undefined) return;
     this.#addJournaled(tail);
     this.#extendTail(tail);
+    this.#completeFromJournal(tail);
+    this.#options.sync?.cover(this.#segments, [this.dir, this.#options.dir], journaledEnd);
     this.#logStartOffset = Math.min(start, this.logEndOffset) as Offset;
   }
 
@@ -200,6 +218,26 @@ export class ReadOnlyLog {
     this.#hasConflict ||= rest === "conflict";
     if (typeof rest === "string") this.#journaled.delete(path);
     else this.#journaled.set(path, rest);
+  }
+
+  /** Another log may already show its part of a block that this segment still lacks. */
+  #completeFromJournal(tail: ForeignSegment): void {
+    const entries = this.#options.journal?.entriesBeyond(tail.readableEnd) ?? [];
+    if (entries.length === 0) return;
+    const { path } = tail.file;
+    const known = this.#journaled.get(path);
+    const pieces = known?.to === tail.readableBytes ? [known.bytes] : [];
+    const from = tail.readableBytes - (pieces[0]?.length ?? 0);
+    let to = tail.readableBytes;
+    for (const { bytes, path: name, position } of entries) {
+      if (`${this.#options.dir}/${name}` !== path || position > to || position + bytes.length <= to) continue;
+      pieces.push(bytes.subarray(to - position));
+      to = position + bytes.length;
+    }
+    if (to === tail.readableBytes) return;
+    this.#journaled.set(path, new JournaledRun(from, Buffer.concat(pieces)));
+    this.#addJournaled(tail);
+    this.#extendTail(tail);
   }
 
   /** As Log.planRead. */
@@ -246,6 +284,7 @@ export class ReadOnlyLog {
 
   close(): void {
     this.#closeSegments();
+    this.#options.journal?.close();
     this.#isGone = true;
   }
 

@@ -2,12 +2,14 @@ import { partitionPoint } from "../../core/base/partition_point.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
+import { CONTROL_BIT, TRANSACTIONAL_BIT } from "../../core/model/record_batch.ts";
 import { scans } from "../../io/scans.ts";
 import { replayProducers } from "../producers/producer_replay.ts";
 import { parseProducerSnapshot } from "../producers/producer_snapshot.ts";
 import { ProducerState } from "../producers/producer_state.ts";
 import { HeaderScanner } from "../segment/header_scanner.ts";
 import type { ReadPlan } from "../segment/read_plan.ts";
+import { positionOf } from "../segment/segment_lookup.ts";
 import { SNAPSHOT_SUFFIX, TXN_INDEX_SUFFIX, parseSegmentFileName, segmentPath } from "../segment/segment_names.ts";
 import { collectAborted } from "../segment/txn_index.ts";
 import type { SegmentFileName } from "../segment/segment_names.ts";
@@ -15,6 +17,13 @@ import type { AbortedTransaction } from "../segment/txn_index.ts";
 import type { ReadOnlyLog } from "./read_only_log.ts";
 
 const LOADS_MAX = 20;
+
+/** A transaction that its coordinator has committed, and whose markers are not all written yet. */
+export interface CommitDecision {
+  readonly producerId: number;
+  /** That of its markers. */
+  readonly timestamp: number;
+}
 
 /**
  * The open and aborted transactions of another process's log. Its newest producer snapshot and its transaction indexes
@@ -28,6 +37,7 @@ export class ReadOnlyTransactions {
   #aborted: AbortedTransaction[] = [];
   /** The log's `settledSwapCount` at the last load. */
   #loadedAfterSwaps = 0;
+  #decided: { readonly firstOffset: Offset; readonly decision: CommitDecision } | null = null;
 
   constructor(log: ReadOnlyLog) {
     this.#log = log;
@@ -35,9 +45,47 @@ export class ReadOnlyTransactions {
 
   /** As of the log's last refresh. */
   get lastStableOffset(): Offset {
-    const firstUnstable = this.#log.readableSegments.length === 0 ? null : this.#current().firstUnstableOffset;
+    const firstUnstable = this.#open.keys().find((firstOffset) => firstOffset !== this.#decided?.firstOffset);
     const { logEndOffset, logStartOffset } = this.#log;
     return Math.min(logEndOffset, Math.max(firstUnstable ?? Infinity, logStartOffset)) as Offset;
+  }
+
+  /** The decision on a transaction that counts as committed, although this log lacks its marker. */
+  get unmarked(): CommitDecision | null {
+    return this.#decided !== null && this.#open.has(this.#decided.firstOffset) ? this.#decided.decision : null;
+  }
+
+  /** The decision was the coordinator's latest both before and after the log's last refresh. */
+  commit(decision: CommitDecision): void {
+    for (const [firstOffset, producerId] of this.#open) {
+      if (producerId === decision.producerId) this.#decided = { firstOffset, decision };
+    }
+  }
+
+  /**
+   * The end of the stable transactions after `from` that ended at or before `timestamp`, or `from` if there are none.
+   * It splits no transaction, so it may include later ones: `latest` is the time at which the last one ended.
+   */
+  endAsOf(from: number, timestamp: number): { readonly end: number; readonly latest: number } {
+    const { lastStableOffset, unmarked } = this;
+    const open = new Set<number>();
+    let [result, latest, isWanted] = [{ end: from, latest: timestamp }, timestamp, false];
+    for (const batch of headersFrom(this.#log, from, this.#scanner)) {
+      if (batch.baseOffset >= lastStableOffset) break;
+      if ((batch.attributes & CONTROL_BIT) !== 0) {
+        open.delete(batch.producerId);
+        latest = Math.max(latest, batch.maxTimestamp);
+        isWanted ||= batch.maxTimestamp <= timestamp;
+      } else if ((batch.attributes & TRANSACTIONAL_BIT) !== 0) open.add(batch.producerId);
+      if (isWanted && open.size === 0) [result, isWanted] = [{ end: batch.lastOffset + 1, latest }, false];
+    }
+    const decidedMs = unmarked !== null && open.has(unmarked.producerId) ? unmarked.timestamp : null;
+    if (!isWanted && (decidedMs ?? Infinity) > timestamp) return result;
+    return { end: lastStableOffset, latest: Math.max(latest, decidedMs ?? latest) };
+  }
+
+  get #open(): ReadonlyMap<Offset, number> {
+    return this.#log.readableSegments.length === 0 ? new Map() : this.#current().openTransactions;
   }
 
   /** Whether the marker at this offset aborts a transaction that has records. */
@@ -142,6 +190,16 @@ export class ReadOnlyTransactions {
   }
 
   readonly #addAborted = (aborted: AbortedTransaction): void => void this.#aborted.push(aborted);
+}
+
+/** Yields `scanner` at each batch that has records from `from` on. */
+export function* headersFrom(log: ReadOnlyLog, from: number, scanner: HeaderScanner): Generator<HeaderScanner> {
+  for (const segment of log.readableSegments) {
+    const position = segment.readableEnd <= from ? -1 : positionOf(segment, from as Offset, scanner);
+    if (position < 0) continue;
+    scanner.start(segment.file, position, segment.readableBytes);
+    while (scanner.next()) yield scanner;
+  }
 }
 
 function indexNamesIn(files: readonly SegmentFileName[]): string {

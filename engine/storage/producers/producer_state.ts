@@ -119,6 +119,11 @@ export class ProducerState {
     return first;
   }
 
+  /** The producer of each open transaction, by its first offset and in that order. */
+  get openTransactions(): ReadonlyMap<Offset, number> {
+    return this.#open;
+  }
+
   activeProducers(): ActiveProducer[] {
     return Array.from(this.#entries.values(), (entry) => ({
       producerId: entry.producerId,

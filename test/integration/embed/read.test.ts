@@ -429,8 +429,8 @@ describe("isolation", () => {
     await write(transactional("open", 3), "client");
     await append(log, "behind it");
     const all = ["plain", "aborted", "committed", "open", "behind it"];
-    expect(await values(log.read())).toEqual(all);
-    expect(await values(log.read({ isolation: "committed" }))).toEqual(["plain", "committed"]);
+    expect(await values(log.read({ isolation: "uncommitted" }))).toEqual(all);
+    expect(await values(log.read())).toEqual(["plain", "committed"]);
     expect(await values(log.read({ isolation: "committed", maxBytes: 1 }))).toEqual(["plain", "committed"]);
     const followed = values(log.follow({ isolation: "committed", from: 2 }), 3);
     await write(marker(3, 0, false), "coordinator");

@@ -17,23 +17,6 @@ function recorder() {
   return { warnings, logger: { debug() {}, info() {}, error() {}, warn: (text: string) => void warnings.push(text) } };
 }
 
-test("the first deletion by the default retention is warned of, and a configured one is not", async () => {
-  const [dir, { logger, warnings }] = [newFolder(), recorder()];
-  const options = {
-    dir,
-    logger,
-    properties: { "log.initial.task.delay.ms": 0, "log.retention.check.interval.ms": 10 },
-  };
-  await using unset = await openLog({ ...options, topic: "unset" });
-  await using chosen = await openLog({ ...options, topic: "chosen", config: { "retention.ms": 1_000 } });
-  for (const log of [chosen, unset, unset]) {
-    await log.append({ value: "old", timestamp: 1 });
-    await until("retention", () => log.logStartOffset === log.highWatermark);
-  }
-  await until("a warning", () => warnings.length > 0);
-  expect(warnings).toEqual([expect.stringContaining("topic unset were deleted after seven days")]);
-});
-
 test.each([
   ["the directory", (dir: string) => rmSync(dir, { recursive: true })],
   [

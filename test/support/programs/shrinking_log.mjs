@@ -108,7 +108,7 @@ async function abortLast({ client, events, items, jobs }) {
 }
 
 async function abortedOffsets(log) {
-  const records = await Array.fromAsync(log.read({ onOutOfRange: "earliest" }));
+  const records = await Array.fromAsync(log.read({ onOutOfRange: "earliest", isolation: "uncommitted" }));
   return records
     .filter(({ value }) => value !== null && new TextDecoder().decode(value) === `"${ABORTED}"`)
     .map(({ offset }) => offset);

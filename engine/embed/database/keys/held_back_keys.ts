@@ -40,7 +40,7 @@ export class HeldBackKeys {
       this.#keys = new PendingKeys(this.#codecs, lastStableOffset);
       this.#endOffset = lastStableOffset;
     }
-    const options = { from: this.#endOffset, onOutOfRange: "earliest" } as const;
+    const options = { from: this.#endOffset, onOutOfRange: "earliest", isolation: "uncommitted" } as const;
     for await (const { bytes, lastOffset } of this.#reader.batches(options, false)) {
       this.#keys.add([bytes]);
       this.#endOffset = lastOffset + 1;

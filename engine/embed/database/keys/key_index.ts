@@ -36,10 +36,8 @@ export interface IndexedPartition {
 }
 
 export interface KeyStatus {
-  /** Null if the log has no record of the key, as far as the index knows. */
-  readonly lastOffset: number | null;
-  /** False if the last record is a tombstone or has been deleted. */
-  readonly exists: boolean;
+  /** The key's last record, which may be a tombstone. Null if the log has none. */
+  readonly location: RecordLocation | null;
 }
 
 /** New records are indexed together after this time, unless a lookup needs them sooner. */
@@ -83,10 +81,7 @@ export class KeyIndex {
   statusOf(key: SearchKey, mayBlock: boolean): KeyStatus | null {
     if (!this.#reaches(this.#pending.endOf(key))) return null;
     const location = this.#attempt((state) => state.latest(key), mayBlock);
-    if (location instanceof Error) return null;
-    if (location === null || location.offset < this.#partition.log.logStartOffset)
-      return { lastOffset: null, exists: false };
-    return { lastOffset: location.offset, exists: !location.isTombstone };
+    return location instanceof Error ? null : { location: this.#unlessDeleted(location) };
   }
 
   async untilSettled(key: SearchKey): Promise<void> {
@@ -95,16 +90,27 @@ export class KeyIndex {
 
   /** Null if the key does not exist. */
   latest(key: SearchKey, wantsText: boolean): Soon<FetchedRecord | null> {
+    const wish = { wantsText, upcoming: NO_KEYS };
+    return andThen(this.#visibleEnd(key), (end) => this.#latest(key, wish, end, -1));
+  }
+
+  /** Like `latest`, but reads no record, and also finds a tombstone. */
+  locate(key: SearchKey): Soon<RecordLocation | null> {
+    return andThen(this.#visibleEnd(key), (end) => this.#query(end, (state) => this.#unlessDeleted(state.latest(key))));
+  }
+
+  #visibleEnd(key: SearchKey): Soon<number> {
     const { acknowledgedEnd } = this.#host;
     const { lastStableOffset } = this.#partition;
-    const wish = { wantsText, upcoming: NO_KEYS };
     if (this.#heldBack !== null && acknowledgedEnd > lastStableOffset) {
-      const keyEnd = this.#heldBack.endOf(key, acknowledgedEnd);
-      return keyEnd.then((end) => this.#latest(key, wish, Math.max(end, lastStableOffset), -1));
+      return this.#heldBack.endOf(key, acknowledgedEnd).then((end) => Math.max(end, lastStableOffset));
     }
     // An open transaction can hold back the last stable offset, but a program must still see its own writes.
-    const visibleEnd = Math.max(lastStableOffset, acknowledgedEnd);
-    return this.#latest(key, wish, Math.min(visibleEnd, this.#pending.endOf(key)), -1);
+    return Math.min(Math.max(lastStableOffset, acknowledgedEnd), this.#pending.endOf(key));
+  }
+
+  #unlessDeleted(location: RecordLocation | null): RecordLocation | null {
+    return location === null || location.offset < this.#partition.log.logStartOffset ? null : location;
   }
 
   history(query: HistoryQuery): Soon<HistoryPage> {

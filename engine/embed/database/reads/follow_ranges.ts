@@ -34,18 +34,18 @@ export async function* followRanges(
       if (unread.length > 0) yield* readRanges(unread, false);
       yield CAUGHT_UP;
       const hasMore = ranges.some(({ from, target, to }) => target.partition.lastStableOffset > Math.max(from, to));
-      const skipsTo = hasMore || isWoken || stop.isRequested ? 0 : await waitForRecords(ranges[0]!, stop);
+      const skipsTo = hasMore || isWoken || stop.isRequested ? [] : await waitForRecords(ranges, stop);
       isWoken = false;
       if (session.isClosed || (stop.isRequested && !hasMore)) return;
       const { all } = topic;
       for (const { target } of ranges) target.refresh();
       for (const target of followsNewPartitions ? all.slice(ranges.length) : []) {
         ranges.push({ ...ranges[0]!, target, reader: session.readerOf(target), from: 0, to: 0 });
-        cancels.push(target.partition.wait({ onProgress }));
+        if (ranges[0]!.key === null) cancels.push(target.partition.wait({ onProgress }));
       }
-      ranges = ranges.map((range) => ({
+      ranges = ranges.map((range, at) => ({
         ...range,
-        from: Math.max(range.from, range.to, skipsTo),
+        from: Math.max(range.from, range.to, skipsTo[at] ?? 0),
         to: range.target.partition.lastStableOffset,
       }));
     }
@@ -57,14 +57,21 @@ export async function* followRanges(
   }
 }
 
-/** The follower of a key sleeps through other appends. Resolves to an offset below which it has missed nothing. */
-async function waitForRecords({ key, target, to }: Range, stop: FollowStop): Promise<number> {
-  const { promise, resolve } = Promise.withResolvers<number>();
+/** The follower of a key sleeps through other appends. Resolves to the offsets below which it has missed nothing. */
+async function waitForRecords(ranges: readonly Range[], stop: FollowStop): Promise<number[]> {
+  const { promise, resolve } = Promise.withResolvers<number[]>();
   // A large batch can be stable already when the index sees its key.
-  const wake = (offset = Infinity): void => resolve(watch ? Math.min(offset, target.partition.lastStableOffset) : 0);
-  const watch: Cancel | null | undefined = key && target.index?.watch(key, to, wake);
-  const cancels = [keepProcessAlive(), key && (watch ?? target.partition.wait({ onProgress: wake }))];
-  stop.wake = wake;
+  const wake = (hit = -1, offset = Infinity): void => {
+    const passed = ranges.map(({ target }, at) => (watches[at] ? target.partition.lastStableOffset : 0));
+    resolve(passed.map((end, at) => (at === hit ? Math.min(offset, end) : end)));
+  };
+  const watches: (Cancel | null | undefined)[] = ranges.map(
+    ({ key, target, to }, at) => key && target.index?.watch(key, to, (offset) => wake(at, offset)),
+  );
+  const onProgress = (): void => wake();
+  const waits = ranges.map(({ key, target }, at) => key && (watches[at] ?? target.partition.wait({ onProgress })));
+  const cancels = [keepProcessAlive(), ...waits];
+  stop.wake = onProgress;
   try {
     return await promise;
   } finally {

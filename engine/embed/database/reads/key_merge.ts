@@ -13,6 +13,8 @@ export interface FoundKey {
   readonly entry: LatestOfKey;
   /** The rest of its page, with the next key last. */
   readonly upcoming: readonly LatestOfKey[];
+  /** Another partition has a record of the key too. */
+  readonly isShared?: true;
 }
 
 interface Cursor {
@@ -30,7 +32,6 @@ export interface KeyMergeOptions {
   readonly ends: readonly number[];
   readonly range: KeyRange;
   readonly limit: number;
-  readonly routeOf: (key: BinaryKey) => OpenPartition;
 }
 
 /** Merges the key indexes of partitions, a page of each at a time. */
@@ -67,14 +68,12 @@ export class KeyMerge {
     if (this.needsPage || this.#queue.length === 0) return null;
     let found = this.#take();
     const key = found.entry[0];
-    // The `partition` option of an append can put a key into several partitions.
     while (
       this.#options.targets.length > 1 &&
       this.#queue.length > 0 &&
       nextKeyOf(this.#queue[this.#queue.length - 1]!) === key
     ) {
-      const other = this.#take();
-      if (other.target === this.#options.routeOf(key)) found = other;
+      found = { ...this.#take(), isShared: true };
     }
     return found;
   }

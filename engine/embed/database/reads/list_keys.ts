@@ -5,6 +5,8 @@ import { requireKnown, requireSignal } from "../../options.ts";
 import type { OptionTable } from "../../options.ts";
 import type { KeysOptions, TopicRecord } from "../api.ts";
 import { requireCount, requireFlag } from "../arguments.ts";
+import { holdersOf, newestOf } from "../key_lookup.ts";
+import type { OpenPartition } from "../open_partition.ts";
 import { SearchKey, binaryOfText, bytesOf } from "../keys/index_part.ts";
 import type { BinaryKey, KeyRange } from "../keys/index_part.ts";
 import { decodeRecord, decodeText, encodeText } from "../record_format.ts";
@@ -79,9 +81,10 @@ async function* sourcesOf<Item>(
     if (signal?.aborted === true) throw signal.reason;
   };
   requireWanted();
+  topic.refresh();
   const targets = partition === undefined ? topic.all : [topic.at(partition)];
   const ends = await stableEnds(topic, targets, signal).catch(session.rethrow);
-  const merge = new KeyMerge({ targets, ends, range, limit, routeOf: (key) => topic.ofKey(bytesOf(key), undefined) });
+  const merge = new KeyMerge({ targets, ends, range, limit });
   const turn = new Turn(session.engine.machine.clock);
   let [left, upcoming]: [number, Soon<Item | null>] = [limit, null];
   const next = (): Item | null => {
@@ -90,7 +93,8 @@ async function* sourcesOf<Item>(
     while (upcoming === null) {
       const found = merge.next();
       if (found === null) return null;
-      upcoming = itemOf(found);
+      const isInPlace = targets.length === 1 || (!found.isShared && found.target === routeOf(topic, found));
+      upcoming = isInPlace ? itemOf(found) : newestAnywhere(topic, found).then((newest) => newest && itemOf(newest));
     }
     if (upcoming instanceof Promise) return null;
     const item = upcoming;
@@ -107,6 +111,21 @@ async function* sourcesOf<Item>(
     }
     yield { next };
   }
+}
+
+function routeOf(topic: TopicPartitions, { entry }: FoundKey): OpenPartition {
+  return topic.ofKey(bytesOf(entry[0]), undefined);
+}
+
+/** Null if the key was deleted in another partition. */
+async function newestAnywhere(topic: TopicPartitions, found: FoundKey): Promise<FoundKey | null> {
+  const [key] = found.entry;
+  const holders = await holdersOf(new SearchKey(bytesOf(key)), topic.all);
+  const routed = routeOf(topic, found);
+  const candidates = holders.filter(({ location, target }) => !location.isTombstone || target === routed);
+  const newest = newestOf(candidates, routed);
+  if (newest === null || newest.location.isTombstone) return null;
+  return { target: newest.target, entry: [key, newest.location], upcoming: [] };
 }
 
 function rangeOf(options: KeysOptions): KeyRange {

@@ -6,7 +6,8 @@ import { keepingAlive } from "../../../io/keep_alive.ts";
 import { requireKnown, requireOneOf, requireSignal } from "../../options.ts";
 import type { BatchSizeOption, TopicReadOptions } from "../api.ts";
 import { millisecondsOf, requireAtMostOne, requireCount, requireFlag } from "../arguments.ts";
-import { ForeignPartition } from "../foreign_partition.ts";
+import { ForeignPartition, withWholeWrites } from "../foreign_partition.ts";
+import { holdersOf, spreadKey } from "../key_lookup.ts";
 import { SearchKey } from "../keys/index_part.ts";
 import type { OpenPartition } from "../open_partition.ts";
 import { StoredPosition } from "../position.ts";
@@ -40,10 +41,15 @@ export async function stableEnds(
   signal?: Pick<AbortSignal, "aborted">,
 ): Promise<number[]> {
   const { engine } = topic.session;
-  for (const target of targets) target.refresh();
-  await Promise.all(targets.map((target) => target.untilStable(target.acknowledgedEnd, signal)));
+  const catchUp = (): Promise<unknown> => {
+    for (const target of targets) target.refresh();
+    return Promise.all(targets.map((target) => target.untilStable(target.acknowledgedEnd, signal)));
+  };
+  await catchUp();
   while (targets.length > 1 && engine.committing !== null) await engine.committing;
-  return targets.map((target) => target.partition.lastStableOffset);
+  const ends = targets.map((target) => target.partition.lastStableOffset);
+  if (targets.length === 1 || !targets.every((target) => target instanceof ForeignPartition)) return ends;
+  return withWholeWrites(targets, ends, catchUp);
 }
 
 export async function planRanges(
@@ -55,7 +61,9 @@ export async function planRanges(
   const { from, last, partition, to } = options;
   const key = options.key === undefined ? null : new SearchKey(encodeText("key", options.key), options.key);
   const isOfOne = partition !== undefined || typeof from === "number" || to !== undefined;
-  const targets = key !== null ? [topic.ofKey(key.bytes, partition)] : isOfOne ? [topic.at(partition)] : topic.all;
+  topic.refresh();
+  const isSought = isOfOne && key !== null && partition === undefined && topic.all.length > 1;
+  const targets = isSought ? [await onlyHolderOf(topic, key)] : isOfOne ? [topic.at(partition)] : topic.all;
   // Such a follower gets held-back records later, so it can outwait an owner that is not running.
   const needsNoEnd = isFollowing && from !== "end" && last === undefined && options.since === undefined;
   const isForeign = targets[0] instanceof ForeignPartition;
@@ -71,6 +79,13 @@ export async function planRanges(
     return { ...whole, key, skipsDeleted, ...bounds };
   });
   return last === undefined ? ranges : lastOf(ranges, last);
+}
+
+/** For a read of a key by offsets, which are those of one partition. */
+async function onlyHolderOf(topic: TopicPartitions, key: SearchKey): Promise<OpenPartition> {
+  const holders = await holdersOf(key, topic.all);
+  if (holders.length > 1) throw spreadKey(key, holders, "its offsets have no order");
+  return holders[0]?.target ?? topic.ofKey(key.bytes, undefined);
 }
 
 /** Undefined stands for the oldest record. */

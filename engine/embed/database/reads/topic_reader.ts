@@ -101,7 +101,7 @@ export class TopicReader {
     const ranges = planned.map((range) => ({ ...range, wantsText: this.#codec.parse !== undefined }));
     this.#left = limit;
     if (this.#mustEnd() || limit === 0) return;
-    const isOfAll = key === undefined && partition === undefined && typeof from !== "number";
+    const isOfAll = partition === undefined && typeof from !== "number";
     const chunks = this.#isFollowing
       ? followRanges(topic, ranges, isOfAll, signal, this.#stop)
       : readRanges(ranges, reverse);

@@ -1,7 +1,11 @@
 import { ConflictError } from "../conflict_error.ts";
+import { latestOf, quoted, spreadKey } from "../key_lookup.ts";
+import type { KeyHolder } from "../key_lookup.ts";
 import type { SearchKey } from "../keys/index_part.ts";
-import type { KeyStatus } from "../keys/key_index.ts";
+import type { OpenPartition } from "../open_partition.ts";
+import { owned } from "../owned_partition.ts";
 import type { OwnedPartition } from "../owned_partition.ts";
+import type { TopicPartitions } from "../topic_partitions.ts";
 
 /** A writer calls `isDecidable` and `verify`, and appends, in one synchronous step. */
 export interface Condition {
@@ -19,34 +23,53 @@ export interface PartitionCondition extends Condition {
 
 export class LastOffsetCondition implements PartitionCondition {
   readonly target: OwnedPartition;
+  /** Null if the caller has named the partition, so that no other counts. */
+  readonly #topic: TopicPartitions | null;
   readonly #key: SearchKey;
   readonly #expected: number | null;
-  #status: KeyStatus | null = null;
+  #holders: KeyHolder[] = [];
   #isPrepared = false;
 
-  constructor(target: OwnedPartition, key: SearchKey, expected: number | null) {
-    this.target = target;
+  constructor(topic: TopicPartitions, partition: number | undefined, key: SearchKey, expected: number | null) {
+    this.target = owned(topic.ofKey(key.bytes, partition));
+    this.#topic = partition === undefined ? topic : null;
     this.#key = key;
     this.#expected = expected;
   }
 
   isDecidable(): boolean {
-    this.#status = this.target.index?.statusOf(this.#key, this.#isPrepared) ?? null;
-    return this.#status !== null;
+    this.#holders = [];
+    for (const target of this.#searched) {
+      const status = target.index?.statusOf(this.#key, this.#isPrepared) ?? null;
+      if (status === null) return false;
+      if (status.location !== null) this.#holders.push({ target, location: status.location });
+    }
+    return true;
   }
 
   async prepare(): Promise<void> {
-    this.target.requireServed();
-    await this.target.withIndex((index) => index.untilSettled(this.#key));
+    for (const target of this.#searched) {
+      target.requireServed();
+      await target.withIndex((index) => index.untilSettled(this.#key));
+    }
     this.#isPrepared = true;
   }
 
   verify(): void {
-    const { exists, lastOffset } = this.#status!;
-    if (this.#expected === lastOffset || (this.#expected === null && !exists)) return;
-    const actual = exists ? lastOffset : null;
-    const key = `key ${JSON.stringify(Buffer.from(this.#key.bytes).toString())} of ${this.target.name}`;
-    throw new ConflictError(`the last offset of ${key} is ${actual}, not ${this.#expected}`, actual);
+    const [key, expected] = [this.#key, this.#expected];
+    const latest = latestOf(key, this.#holders, this.target);
+    const actual = latest === null || latest.location.isTombstone ? null : latest.location.offset;
+    if (expected !== actual && expected !== latest?.location.offset) {
+      const where = `key ${quoted(key)} of ${(latest ?? this).target.name}`;
+      throw new ConflictError(`the last offset of ${where} is ${actual}, not ${expected}`, actual);
+    }
+    if (this.#holders.some((each) => each !== latest && each.location.offset === expected)) {
+      throw spreadKey(key, this.#holders, `offset ${expected} may be that of an older record`);
+    }
+  }
+
+  get #searched(): readonly OpenPartition[] {
+    return this.#topic?.all ?? [this.target];
   }
 }
 

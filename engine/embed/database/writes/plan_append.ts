@@ -59,7 +59,7 @@ function conditionsOf(
       const isOneKnown = placed.every((each) => each.target === target && each.input.key != null);
       conditions.push(new EndOffsetCondition(isOneKnown ? target : owned(topic.at(options.partition)), expected!));
     } else if (key != null && placed.every(({ input }) => input.key != null && Buffer.compare(input.key, key) === 0)) {
-      conditions.push(new LastOffsetCondition(target, new SearchKey(key), expected));
+      conditions.push(new LastOffsetCondition(topic, options.partition, new SearchKey(key), expected));
     } else throw new UsageError("ifLastOffset: all records of this append must have the same key");
   }
   return conditions;

@@ -8,11 +8,10 @@ import type { TopicPartition } from "../../../server/coordinators/transaction/tr
 import type { Coordinators } from "../../../server/kafka/coordinators.ts";
 import type { Partition } from "../../../storage/partition/partition.ts";
 import type { Producer } from "./write.ts";
+import { TRANSACTIONAL_ID } from "../../commit_decisions.ts";
 import { damageBehind } from "../../internal_damage.ts";
 import { TRANSACTION_STATE_TOPIC } from "../../../server/coordinators/runtime/internal_topic.ts";
 
-/** One process owns a data directory, so one id is enough, and the next owner fences this one's open transaction. */
-const TRANSACTIONAL_ID = "millrace-embedded";
 /** A broker that opens the directory after a crash aborts the transaction after this time. */
 const TIMEOUT_MS = 60_000;
 const RETRY_MS = 5;

@@ -19,7 +19,7 @@ export function* storedKeys(options: ReadOnlyLogOptions, bytesMax: number): Gene
     for (let left = bytesMax; left > 0 && next < log.logEndOffset;) {
       const plan = log.planRead(next, Math.min(READ_BYTES, left), true);
       if (isOutOfRange(plan) || plan.byteCount === 0) return;
-      const bytes = read(plan);
+      const bytes = readPlanned(plan);
       let after = next;
       for (const span of batchesIn(bytes, 0, bytes.length)) {
         for (const { key } of recordsOfBatch(bytes, span, next, options.codecs)) if (key !== null) yield key;
@@ -37,7 +37,7 @@ export function* storedKeys(options: ReadOnlyLogOptions, bytesMax: number): Gene
   }
 }
 
-function read({ byteCount, ranges }: ReadPlan): Uint8Array {
+export function readPlanned({ byteCount, ranges }: ReadPlan): Uint8Array {
   const bytes = new Uint8Array(byteCount);
   let at = 0;
   for (const { file, length, position } of ranges) at += file.read(bytes, at, length, position);

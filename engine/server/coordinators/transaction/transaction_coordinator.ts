@@ -112,6 +112,7 @@ export class TransactionCoordinator {
       },
       writeElsewhere: (brokerId, end, partitions) => writeMarkersAt(store.peers!, brokerId, end, partitions),
       serverVersion: () => this.#serverVersion,
+      isAttended: (transactionalId) => this.attendedIds.has(transactionalId),
     };
     this.#coordinator = new Coordinator<TransactionShard>({
       store,

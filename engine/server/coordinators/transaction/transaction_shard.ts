@@ -27,6 +27,8 @@ import { complete, isExpired } from "./transitions.ts";
 export interface ShardTools extends MarkerTools {
   /** transaction.version as the cluster has finalized it. */
   serverVersion(): number;
+  /** Whether the id is that of a database in this process. */
+  isAttended(transactionalId: string): boolean;
 }
 
 /** A transactional id of this shard. */
@@ -180,6 +182,8 @@ export class TransactionShard implements StateMachine {
       coordinatorEpoch: this.#shard.epoch,
       committed: transaction.state === TransactionState.PREPARE_COMMIT,
       transactionVersion: transaction.clientVersion,
+      // A reader in another process tells by their timestamp which markers belong to one atomic write.
+      ...(this.#tools.isAttended(transactionalId) && { timestamp: transaction.updatedMs }),
     };
     const partitions = eachPartition(transaction.partitions);
     if (!await writeMarkers(this.#tools, end, partitions, this.#lifetime)) return;
