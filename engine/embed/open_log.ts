@@ -113,8 +113,9 @@ async function openReadOnly(options: OpenLogOptions, index: number): Promise<Emb
   const image = directory.image.get();
   const found = image.topic(topic);
   if (found?.partitions[index] !== undefined) requireReplica(directory, image, found, index);
-  const decisions = new CommitDecisions({ ...machine, disk, directory });
-  const source = ReadOnlyPartition.open({ ...machine, disk, directory, topic, index, decision: decisions.current }, image);
+  const parts = { ...machine, disk, directory };
+  const decisions = new CommitDecisions(parts);
+  const source = ReadOnlyPartition.open({ ...parts, topic, index, decision: decisions.current }, image);
   warnIfLost(directory, source, machine.logger);
   const { crc32c } = scans();
   const copy: TakeField = (bytes, start, end) => scans().copyOf(bytes, start, end);

@@ -50,7 +50,7 @@ export class ForeignDirectory {
     this.image = new FileMemo({ disk, clock, paths, trustMs: IMAGE_TRUST_MS, load: () => this.#readImage() });
     this.stored = new FileMemo({ disk, clock, paths: () => [dir], load: () => new StoredVerdicts(disk, dir) });
     this.checkpoints = new ForeignCheckpoints(disk, clock, dir);
-    this.journal = new JournalFollower(disk, dir);
+    this.journal = new JournalFollower(disk, clock, dir);
     this.sync = sync;
     this.#disk = disk;
     this.#clock = clock;

@@ -1,7 +1,9 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 import { batchesIn } from "../../core/model/batch_run.ts";
 import { nextOffsetOf } from "../../core/model/record_batch.ts";
+import type { Clock } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
+import { FileMemo } from "../../io/file_memo.ts";
 import { scans } from "../../io/scans.ts";
 import { withFile } from "../../io/with_file.ts";
 import { JOURNAL_DIRECTORY } from "../log/directory_names.ts";
@@ -41,24 +43,28 @@ interface KnownBlock {
  */
 export class JournalFollower {
   readonly #disk: Disk;
-  readonly #paths: readonly string[];
+  /** Loading it reads the new receipts. */
+  readonly #receipts: FileMemo<void>;
   readonly #cursors = new Map<string, Cursor>();
   /** By `keyOf`. */
   readonly #watched = new Map<string, KnownBlock[]>();
 
-  constructor(disk: Disk, dir: string) {
+  constructor(disk: Disk, clock: Clock, dir: string) {
     this.#disk = disk;
-    this.#paths = JOURNAL_FILES.map((name) => `${dir}/${JOURNAL_DIRECTORY}/${name}`);
+    const paths = JOURNAL_FILES.map((name) => `${dir}/${JOURNAL_DIRECTORY}/${name}`);
+    const receipts = paths.map((path) => path + RECEIPTS_SUFFIX);
+    const load = (): void => paths.forEach((path) => unlessGone(() => this.#readReceipts(path)));
+    this.#receipts = new FileMemo({ disk, clock, paths: () => receipts, load });
   }
 
   /** Covers the blocks from now on; `journaledRuns` finds the earlier ones. */
   watch(topicId: Uuid, folder: string): JournalWatch {
     const key = keyOf({ topicId, path: `${folder}/` });
-    this.#catchUp();
+    this.#receipts.get();
     this.#watched.set(key, []);
     return {
       durableEnd: () => {
-        this.#catchUp();
+        this.#receipts.get();
         return (this.#watched.get(key) ?? []).reduce((end, { endOffset }) => Math.max(end, endOffset), 0);
       },
       entriesBeyond: (offset) => this.#entriesBeyond(key, offset),
@@ -71,7 +77,7 @@ export class JournalFollower {
    * durable, and known to the other watched logs.
    */
   adoptUnreceipted(sync: (path: string) => void): void {
-    this.#catchUp();
+    this.#receipts.get();
     for (const cursor of this.#cursors.values()) {
       for (let block; (block = this.#blockAt(cursor, cursor.nextBlockAt)) !== null;) {
         sync(cursor.path);
@@ -82,10 +88,6 @@ export class JournalFollower {
         );
       }
     }
-  }
-
-  #catchUp(): void {
-    for (const path of this.#paths) unlessGone(() => this.#readReceipts(path));
   }
 
   #readReceipts(path: string): void {

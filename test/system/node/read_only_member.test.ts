@@ -1,18 +1,26 @@
 import { afterAll, expect, test } from "bun:test";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { openDatabase, openLog } from "../../../engine/embed/index.ts";
-import { codeOf, newFolder, removeFolders } from "../../integration/embed/folders.ts";
 import { printed } from "../../support/cli/harness.ts";
 import { Millrace } from "../../support/programs/millrace.ts";
 import { freePorts } from "../../support/programs/process.ts";
 import { until } from "../../support/programs/until.ts";
 
+const root = mkdtempSync(join(tmpdir(), "millrace-member-"));
 const nodes: Millrace[] = [];
 afterAll(async () => {
   for (const node of nodes) await node.kill();
-  removeFolders();
+  rmSync(root, { recursive: true, force: true });
 });
 
 const REFUSED = "NOT_LEADER_OR_FOLLOWER";
+const codeOf = (call: Promise<unknown>): Promise<string> =>
+  call.then(
+    () => "nothing",
+    ({ code }) => code,
+  );
 
 async function serve(dataDir: string, port: number, ...more: string[]): Promise<Millrace> {
   const args = ["--host", "127.0.0.1", "--port", String(port), "--page-port", "off", ...more];
@@ -21,7 +29,7 @@ async function serve(dataDir: string, port: number, ...more: string[]): Promise<
 }
 
 test("a reader refuses a topic whose records a cluster member may lack", async () => {
-  const [one, two] = [newFolder(), newFolder()];
+  const [one, two] = [join(root, "one"), join(root, "two")];
   {
     await using db = await openDatabase(one);
     await (await db.topic("users")).append({ key: "ann", value: "profile" });

@@ -5,7 +5,6 @@ import type { SearchKey } from "../keys/index_part.ts";
 import type { OpenPartition } from "../open_partition.ts";
 import { owned } from "../owned_partition.ts";
 import type { OwnedPartition } from "../owned_partition.ts";
-import type { TopicPartitions } from "../topic_partitions.ts";
 
 /** A writer calls `isDecidable` and `verify`, and appends, in one synchronous step. */
 export interface Condition {
@@ -21,16 +20,22 @@ export interface PartitionCondition extends Condition {
   readonly target: OwnedPartition;
 }
 
+/** What a condition needs of TopicPartitions. */
+interface KeyedTopic {
+  readonly all: readonly OpenPartition[];
+  ofKey(key: Uint8Array, index: number | undefined): OpenPartition;
+}
+
 export class LastOffsetCondition implements PartitionCondition {
   readonly target: OwnedPartition;
   /** Null if the caller has named the partition, so that no other counts. */
-  readonly #topic: TopicPartitions | null;
+  readonly #topic: KeyedTopic | null;
   readonly #key: SearchKey;
   readonly #expected: number | null;
   #holders: KeyHolder[] = [];
   #isPrepared = false;
 
-  constructor(topic: TopicPartitions, partition: number | undefined, key: SearchKey, expected: number | null) {
+  constructor(topic: KeyedTopic, partition: number | undefined, key: SearchKey, expected: number | null) {
     this.target = owned(topic.ofKey(key.bytes, partition));
     this.#topic = partition === undefined ? topic : null;
     this.#key = key;
