@@ -13,7 +13,7 @@ import {
 import { Client } from "../../../engine/cluster/client/client.ts";
 import { formatDirectory } from "../../../engine/cluster/metadata/log/format.ts";
 import { metadataRequest, metadataResponse } from "../../../engine/core/wire/api/03_metadata.ts";
-import { openLog } from "../../../engine/embed/index.ts";
+import { openDatabase, openLog } from "../../../engine/embed/index.ts";
 import { SystemClock } from "../../../engine/io/clock.ts";
 import { SystemRandom } from "../../../engine/io/random.ts";
 import { systemDisk } from "../../../engine/io/system/disk_system.ts";
@@ -115,6 +115,8 @@ test("an embedded log offloads its segments, and reads them by offset and by tim
   await using log = await open();
   expect<unknown>(await log.offsetForTimestamp(1150)).toBe(1200);
   expect(await Array.fromAsync(log.read(), ({ value }) => Buffer.from(value!).toString())).toEqual(LINES);
+  await using reader = await openDatabase(dir, { readOnly: true });
+  await expect(reader.topic("t")).rejects.toThrow("tiered storage");
 });
 
 test("a relative store folder stays where it was when the log was opened", async () => {
