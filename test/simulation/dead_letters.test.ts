@@ -1,6 +1,7 @@
 /** Dead-letter queues of share groups (KIP-1191), where the queue's leader is another broker than the source's. */
 import { describe, expect, test } from "bun:test";
 import { planIncrementalAlterConfigs } from "../../engine/cluster/metadata/plans/plan_configs.ts";
+import { isHeld } from "../../engine/cluster/metadata/ack_leases.ts";
 import { planUpdateFeatures } from "../../engine/cluster/metadata/plans/plan_features.ts";
 import { batchesIn, recordsOfBatch } from "../../engine/core/model/batch_run.ts";
 import { ErrorCode } from "../../engine/core/model/error_code.ts";
@@ -198,8 +199,10 @@ test("records wait for a queue that is offline, also through a failover of their
 
 test("a record above the high watermark, as on a new leader, is not taken for a deleted one", () => {
   const { harness } = new Stage(COPY, { replicas: [1, 3] });
-  harness.produce("t", "a");
+  harness.produce("t", "a", 0, 1);
   const partition = harness.node(1).store!.partitions.find("t", 0)!;
+  const lease = { brokerId: 1, topicId: partition.topicId };
+  harness.until(() => partition.highWatermark === 1 && isHeld(harness.node(1).store!.image, lease));
   const originals = new OriginalRecords(partition, harness.node(1).store!.clock, codecs);
   harness.produce("t", "b", 0, 1);
   expect([partition.highWatermark, partition.log.logEndOffset]).toEqual([1, 2] as Offset[]);
