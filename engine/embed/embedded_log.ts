@@ -31,11 +31,10 @@ import { requireKnown, requireSignal } from "./options.ts";
 import type { OptionTable } from "./options.ts";
 import { Positions } from "./positions.ts";
 import type { Position } from "./positions.ts";
-import { findUnknownFields, toRecordInput } from "./record.ts";
+import { toRecordInput } from "./record.ts";
 import type { EmbeddedRecord } from "./record.ts";
 import type { ReadableLog } from "./readable_log.ts";
 import { requireReadable, requireReadableBatch } from "./readable_size.ts";
-import { warnProgram } from "./warnings.ts";
 import { keepingAlive } from "../io/keep_alive.ts";
 
 export interface AppendOptions {
@@ -46,8 +45,6 @@ export interface AppendOptions {
 
 const APPEND_OPTIONS: OptionTable<AppendOptions> = { compression: null, signal: null };
 
-const FIELD_WARNINGS_MAX = 10;
-
 export interface EmbeddedLogParts extends Machine {
   readonly source: ReadableLog;
   /** The same again, when it may be changed. */
@@ -55,6 +52,8 @@ export interface EmbeddedLogParts extends Machine {
   /** What has the partition open; null with it. */
   readonly store: Store | null;
   readonly crc32c: Crc32c;
+  /** See LogReaderParts. */
+  readonly requireCommitted?: () => void;
   readonly copy: TakeField;
   /** Lets the data directory go. */
   readonly release: () => Promise<void>;
@@ -89,7 +88,6 @@ export class EmbeddedLog implements AsyncDisposable {
   #lastSettled: Promise<unknown> = Promise.resolve();
   #positions: Positions | null = null;
   #closing: Promise<void> | null = null;
-  readonly #unknownFields = new Set<string>();
 
   /** @internal `openLog` makes them. */
   constructor(parts: EmbeddedLogParts) {
@@ -130,8 +128,8 @@ export class EmbeddedLog implements AsyncDisposable {
       if (options !== undefined) requireKnown(options, APPEND_OPTIONS);
       this.#requireWritable(options?.signal);
       const inputs = Array.isArray(records)
-        ? (records as readonly EmbeddedRecord[]).map(this.#inputOf)
-        : [this.#inputOf(records as EmbeddedRecord)];
+        ? (records as readonly EmbeddedRecord[]).map(toRecordInput)
+        : [toRecordInput(records as EmbeddedRecord)];
       if (inputs.length === 0) throw new UsageError("append at least one record");
       const nowMs = this.#parts.clock.wallMs();
       const codec = codecOf(options?.compression);
@@ -264,19 +262,6 @@ export class EmbeddedLog implements AsyncDisposable {
     await this.#positions?.close();
     await this.#parts.release();
   }
-
-  readonly #inputOf = (record: EmbeddedRecord): RecordInput => {
-    const input = toRecordInput(record);
-    findUnknownFields(record, this.#warnOfField);
-    return input;
-  };
-
-  readonly #warnOfField = (name: string): void => {
-    if (this.#unknownFields.has(name) || this.#unknownFields.size === FIELD_WARNINGS_MAX) return;
-    this.#unknownFields.add(name);
-    const known = "a record has only key, value, headers and timestamp";
-    warnProgram(this.#parts.logger, `the field ${name} of a record for ${this.topic} is not stored: ${known}`);
-  };
 
   #requireWritable(signal: AbortSignal | undefined): void {
     if (this.#parts.partition === null) {

@@ -28,6 +28,7 @@ export function toRecordInput(record: EmbeddedRecord): RecordInput {
     const kind = record === null ? "null" : typeof record; // not the text itself, which may be long
     throw new UsageError(`a record is an object, such as { value: "text" }, not ${kind}`);
   }
+  requireKnownFields(record);
   const { headers, key, timestamp, value } = record;
   const isPlain = (key == null || key instanceof Uint8Array) &&
     (value === null || value instanceof Uint8Array) &&
@@ -61,9 +62,10 @@ function toBytes(what: string, field: Uint8Array | string | null): Uint8Array | 
 /** `offset` is known so that a record that was read can be appended again. */
 const FIELDS: ReadonlySet<string> = new Set(["key", "value", "headers", "timestamp", "offset"]);
 
-/** Calls `report` for each field that is not stored, such as a misspelled `Key`. */
-export function findUnknownFields(record: EmbeddedRecord, report: (name: string) => void): void {
+/** A field that is not stored, such as a misspelled `Key`, would be lost. */
+function requireKnownFields(record: EmbeddedRecord): void {
   for (const name in record) {
-    if (name !== "value" && name !== "key" && !FIELDS.has(name)) report(name);
+    if (name === "value" || name === "key" || FIELDS.has(name)) continue;
+    throw new UsageError(`${name}: no such field: a record has key, value, headers and timestamp`);
   }
 }

@@ -54,8 +54,9 @@ export function placedRecords(records: readonly TestRecord[], partitions: number
     requireKnown(record, { key: null, value: null, headers: null, timestamp: null, partition: null });
     requireByName("headers", record.headers ?? {}, '{ "source": "shop" }');
     const headers = Object.entries(record.headers ?? {}).map(([key, value]) => ({ key, value }));
-    const input = toRecordInput({ ...record, headers });
-    const partition = record.partition ?? (input.key == null ? 0 : partitionOfKey(input.key, partitions));
+    const { partition: named, ...fields } = record;
+    const input = toRecordInput({ ...fields, headers });
+    const partition = named ?? (input.key == null ? 0 : partitionOfKey(input.key, partitions));
     requireWhole("partition", partition, 0, partitions - 1);
     return { ...input, partition };
   });

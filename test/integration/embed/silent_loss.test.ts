@@ -72,13 +72,13 @@ test.each(["read", "readMany", "readBatches"] as const)(
   },
 );
 
-test("a field that is not stored is warned of once, and a record that was read is not", async () => {
-  const { logger, warnings } = recorder();
-  await using log = await openLog({ dir: newFolder(), topic: "t", flush: "os", logger });
+test("a field that is not stored is refused, and a record that was read is not", async () => {
+  await using log = await openLog({ dir: newFolder(), topic: "t", flush: "os" });
   const misspelled = { Key: "k", value: "x" };
-  await log.append([misspelled, misspelled]);
+  await expect(log.append([{ value: "refused too" }, misspelled])).rejects.toThrow("Key: no such field");
+  await log.append({ value: "x" });
   await log.append(await Array.fromAsync(log.read()));
-  expect(warnings).toEqual([expect.stringContaining("the field Key")]);
+  expect(await values(log.read())).toEqual(["x", "x"]);
 });
 
 test("byte arrays of another realm are accepted", async () => {
