@@ -26,10 +26,19 @@ export function requireReplica(holder: ReplicaHolder, image: MetadataImage, topi
 /** One of several replicas may lack acknowledged records, and its files cannot prove that it does not. */
 export function requireWholeTopic(holder: ReplicaHolder, image: MetadataImage, topic: TopicImage): void {
   if (isTiered(image, topic.name)) throw refusal(holder, topic, 0, "its older records may be in tiered storage");
-  for (const [index, { replicas }] of topic.partitions.entries()) {
-    requireReplica(holder, image, topic, index);
-    if (replicas.length > 1) throw refusal(holder, topic, index, `it is replicated on nodes ${replicas.join(", ")}`);
-  }
+  for (const index of topic.partitions.keys()) requireOnlyReplica(holder, image, topic, index);
+}
+
+/** One of several replicas may also have records past the high watermark, which a new leader can truncate. */
+export function requireOnlyReplica(
+  holder: ReplicaHolder,
+  image: MetadataImage,
+  topic: TopicImage,
+  index: number,
+): void {
+  requireReplica(holder, image, topic, index);
+  const { replicas } = topic.partitions[index]!;
+  if (replicas.length > 1) throw refusal(holder, topic, index, `it is replicated on nodes ${replicas.join(", ")}`);
 }
 
 function refusal({ dir }: ReplicaHolder, { name }: TopicImage, index: number, reason: string): KafkaError {

@@ -68,6 +68,8 @@ export interface LogReaderParts {
   readonly closed: AbortSignal;
   /** Throws when the log was told to close: an iteration that began then would seem to find no records. */
   readonly requireOpen: () => void;
+  /** Throws KafkaError if the source cannot tell which of the records that it has found are committed. */
+  readonly requireCommitted?: () => void;
 }
 
 export interface PlacedRun extends Run {
@@ -215,6 +217,7 @@ export class LogReader {
     requireOneOf("isolation", isolation, ["uncommitted", "committed"]);
     requireOneOf("onOutOfRange", onOutOfRange, ["error", "earliest"]);
     requireSignal(signal);
+    if (isolation === "committed") this.#parts.requireCommitted?.();
     const resetsToEarliest = onOutOfRange === "earliest";
     return {
       from: this.#firstOffset(options.from, resetsToEarliest),
@@ -265,6 +268,7 @@ export class LogReader {
         await this.#progress(next, request);
         continue;
       }
+      if (isolation === "committed") this.#parts.requireCommitted?.();
       const stored = loadedOf(plan, memory) ?? await this.#read(plan, next, memory);
       if (stored === null) continue;
       const bytes = startsLegacy(stored) ? await this.#upgraded(stored, next) : stored;

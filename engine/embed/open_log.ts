@@ -9,7 +9,7 @@ import type * as Engines from "./database/shared_engine.ts";
 import { KEEP_RECORDS, keepsRecords } from "./default_retention.ts";
 import { syncForeign } from "../io/system/foreign_sync.ts";
 import { CommitDecisions } from "./commit_decisions.ts";
-import { requireReplica } from "./local_replica.ts";
+import { requireOnlyReplica, requireReplica } from "./local_replica.ts";
 import { requireLocalPath } from "./local_path.ts";
 import { EmbeddedLog } from "./embedded_log.ts";
 import { DIRECTORY_OPTIONS, configOf, openStore, systemMachine } from "./machine.ts";
@@ -123,5 +123,11 @@ async function openReadOnly(options: OpenLogOptions, index: number): Promise<Emb
     source.close();
     decisions.close();
   };
-  return new EmbeddedLog({ ...machine, source, partition: null, store: null, crc32c, copy, release });
+  const requireCommitted = (): void => {
+    if (source.log.isGone) return;
+    const current = directory.currentImage();
+    const stored = current.topicById(source.topicId);
+    if (stored !== undefined) requireOnlyReplica(directory, current, stored, index);
+  };
+  return new EmbeddedLog({ ...machine, source, partition: null, store: null, crc32c, copy, release, requireCommitted });
 }

@@ -1,4 +1,4 @@
-import { DataDirectoryError } from "../../core/model/errors.ts";
+import { DataDirectoryError, KafkaError } from "../../core/model/errors.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
 import { FileMemo } from "../../io/file_memo.ts";
@@ -19,6 +19,7 @@ import { loadMetadata } from "../metadata/log/metadata_reader.ts";
 const POLL_MS = 20;
 /** Every read asks for the metadata, which can be large. */
 const IMAGE_TRUST_MS = 60_000;
+const METADATA_READS_MAX = 3;
 
 /**
  * What the readers of a data directory share while another process may own it. Its top-level files describe all
@@ -54,6 +55,18 @@ export class ForeignDirectory {
     this.sync = sync;
     this.#disk = disk;
     this.#clock = clock;
+  }
+
+  currentImage(): MetadataImage {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return this.image.get();
+      } catch (error) {
+        // The owner may have replaced a file of the metadata while it was read.
+        const isOfFiles = error instanceof KafkaError || error instanceof DataDirectoryError;
+        if (!isOfFiles || attempt === METADATA_READS_MAX) throw error;
+      }
+    }
   }
 
   /** Valid once `image` has been read. */

@@ -23,7 +23,6 @@ const DELETED_SHARE_MAX = 0.1;
 const METADATA_TIME_SHARE = 0.01;
 /** A pause of the process during one reading must not put off the next for long. */
 const METADATA_MS_MAX = 10_000;
-const METADATA_READS_MAX = 3;
 
 /** Reads the committed records of a data directory without its lock, and changes nothing in it. */
 export class ReadOnlyEngine implements Engine {
@@ -49,15 +48,7 @@ export class ReadOnlyEngine implements Engine {
   }
 
   currentImage(): MetadataImage {
-    for (let attempt = 1; ; attempt++) {
-      try {
-        return (this.image = this.#directory.image.get());
-      } catch (error) {
-        // The owner may have replaced a file of the metadata while it was read.
-        const isOfFiles = error instanceof KafkaError || error instanceof DataDirectoryError;
-        if (!isOfFiles || attempt === METADATA_READS_MAX) throw error;
-      }
-    }
+    return (this.image = this.#directory.currentImage());
   }
 
   onImage(): Cancel {
