@@ -6,11 +6,12 @@ import { TopicHandle } from "./topic.ts";
 import type { TopicPartitions } from "./topic_partitions.ts";
 import { planBatches } from "./writes/batches.ts";
 import type { PartitionCondition } from "./writes/conditions.ts";
-import type { PlacedInput, PositionSave } from "./writes/write.ts";
+import type { Deletion, PlacedInput, PositionSave } from "./writes/write.ts";
 
 export class AtomicBuilder implements AtomicWrite {
   readonly #session: Session;
   readonly #records: PlacedInput[] = [];
+  readonly #deletions: Deletion[] = [];
   readonly #conditions: PartitionCondition[] = [];
   readonly #saves: PositionSave[] = [];
   /** Why this builder cannot be used any more. */
@@ -28,6 +29,7 @@ export class AtomicBuilder implements AtomicWrite {
     return this.#add(() => {
       const plan = TopicHandle.planLaterAppend(this.#ownTopic("append", topic), records, options);
       for (const placed of plan.records) this.#records.push(placed);
+      for (const deletion of plan.deletions) this.#deletions.push(deletion);
       for (const condition of plan.conditions) this.#conditions.push(condition);
     });
   }
@@ -50,7 +52,7 @@ export class AtomicBuilder implements AtomicWrite {
       this.#requireUsable();
       this.#spent = "commit was already called";
       const batches = planBatches(this.#records, this.#session.engine.machine.clock.wallMs());
-      return { batches, conditions: this.#conditions, saves: this.#saves };
+      return { batches, conditions: this.#conditions, saves: this.#saves, deletions: this.#deletions };
     });
   }
 

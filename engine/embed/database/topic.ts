@@ -74,7 +74,7 @@ export class TopicHandle {
     const written = session.write(() => {
       const plan = planAppend(this.#partitions, this.#codec, records, options);
       const batches = planBatches(plan.records, session.engine.machine.clock.wallMs());
-      return { batches, conditions: plan.conditions, saves: [] };
+      return { batches, conditions: plan.conditions, saves: [], deletions: plan.deletions };
     });
     return Array.isArray(records) ? written : written.then(first);
   }

@@ -84,8 +84,9 @@ export class KeyIndex {
     return location instanceof Error ? null : { location: this.#unlessDeleted(location) };
   }
 
-  async untilSettled(key: SearchKey): Promise<void> {
-    await this.#query(this.#pending.endOf(key), (state) => state.latest(key));
+  /** Resolves to the key's last record when the outcome of all its appends so far is known. */
+  async untilSettled(key: SearchKey): Promise<RecordLocation | null> {
+    return this.#unlessDeleted(await this.#query(this.#pending.endOf(key), (state) => state.latest(key)));
   }
 
   /** Null if the key does not exist. */

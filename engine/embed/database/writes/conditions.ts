@@ -33,6 +33,8 @@ export class LastOffsetCondition implements PartitionCondition {
   readonly #key: SearchKey;
   readonly #expected: number | null;
   #holders: KeyHolder[] = [];
+  /** Whether a partition has the key at the expected offset, behind a tombstone. */
+  readonly #hidesExpected = new Map<OpenPartition, boolean>();
   #isPrepared = false;
 
   constructor(topic: KeyedTopic, partition: number | undefined, key: SearchKey, expected: number | null) {
@@ -49,13 +51,18 @@ export class LastOffsetCondition implements PartitionCondition {
       if (status === null) return false;
       if (status.location !== null) this.#holders.push({ target, location: status.location });
     }
-    return true;
+    return this.#suspects.every(({ target }) => this.#hidesExpected.has(target));
   }
 
   async prepare(): Promise<void> {
     for (const target of this.#searched) {
       target.requireServed();
       await target.withIndex((index) => index.untilSettled(this.#key));
+    }
+    for (const { target } of this.#suspects) {
+      const query = { key: this.#key, from: this.#expected!, to: this.#expected! + 1, isReverse: false, count: 1 };
+      const { locations } = await target.withIndex((index) => index.history(query));
+      this.#hidesExpected.set(target, locations.length > 0);
     }
     this.#isPrepared = true;
   }
@@ -68,9 +75,19 @@ export class LastOffsetCondition implements PartitionCondition {
       const where = `key ${quoted(key)} of ${(latest ?? this).target.name}`;
       throw new ConflictError(`the last offset of ${where} is ${actual}, not ${expected}`, actual);
     }
-    if (this.#holders.some((each) => each !== latest && each.location.offset === expected)) {
+    const hasExpected = ({ location, target }: KeyHolder): boolean =>
+      location.offset === expected || this.#hidesExpected.get(target) === true;
+    if (this.#holders.some((each) => each !== latest && hasExpected(each))) {
       throw spreadKey(key, this.#holders, `offset ${expected} may be that of an older record`);
     }
+  }
+
+  /** The caller may have the expected offset from one of these partitions, from before the key was deleted there. */
+  get #suspects(): KeyHolder[] {
+    const [expected, holders] = [this.#expected, this.#holders];
+    if (expected === null || holders.length < 2) return [];
+    if (!holders.some(({ location }) => location.offset === expected)) return [];
+    return holders.filter(({ location }) => location.isTombstone && location.offset > expected);
   }
 
   get #searched(): readonly OpenPartition[] {

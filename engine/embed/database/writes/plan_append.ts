@@ -11,7 +11,7 @@ import type { AnyCodec } from "../record_format.ts";
 import type { TopicPartitions } from "../topic_partitions.ts";
 import { EndOffsetCondition, LastOffsetCondition } from "./conditions.ts";
 import type { PartitionCondition } from "./conditions.ts";
-import type { AppendPlan, PlacedInput } from "./write.ts";
+import type { AppendPlan, Deletion, PlacedInput } from "./write.ts";
 
 export type AnyRecords = NewRecord<unknown> | readonly NewRecord<unknown>[];
 
@@ -33,7 +33,21 @@ export function planAppend(
     if (input.key != null) placed.push({ input, target: owned(topic.ofKey(input.key, options?.partition)) });
     else placed.push({ input, target: (withoutKey ??= owned(topic.nextWithoutKey(options?.partition))) });
   }
-  return { records: placed, conditions: options === undefined ? [] : conditionsOf(topic, placed, options) };
+  return {
+    records: placed,
+    deletions: options?.partition === undefined && topic.all.length > 1 ? deletionsOf(topic, placed) : [],
+    conditions: options === undefined ? [] : conditionsOf(topic, placed, options),
+  };
+}
+
+function deletionsOf(topic: TopicPartitions, placed: readonly PlacedInput[]): Deletion[] {
+  const deletions: Deletion[] = [];
+  for (const { input, target } of placed) {
+    if (input.value !== null || input.key == null) continue;
+    const timestamp = input.timestamp ?? topic.session.engine.machine.clock.wallMs();
+    deletions.push({ topic, routed: target, key: input.key, timestamp });
+  }
+  return deletions;
 }
 
 function conditionsOf(

@@ -2,6 +2,7 @@ import type { TimestampMs } from "../../../core/model/offsets.ts";
 import type { RecordInput } from "../../../core/model/records.ts";
 import type { StateRecord } from "../../../server/coordinators/runtime/state_machine.ts";
 import type { Partition } from "../../../storage/partition/partition.ts";
+import type { OpenPartition } from "../open_partition.ts";
 import type { OwnedPartition } from "../owned_partition.ts";
 import type { Condition, PartitionCondition } from "./conditions.ts";
 
@@ -16,9 +17,18 @@ export interface PlacedInput {
   readonly input: RecordInput;
 }
 
+/** A tombstone that was routed by its key, which other partitions of the topic may have too. */
+export interface Deletion {
+  readonly topic: { readonly all: readonly OpenPartition[] };
+  readonly routed: OwnedPartition;
+  readonly key: Uint8Array;
+  readonly timestamp: number;
+}
+
 /** What one call of `append` adds to a write. */
 export interface AppendPlan {
   readonly records: readonly PlacedInput[];
+  readonly deletions: readonly Deletion[];
   readonly conditions: readonly PartitionCondition[];
 }
 
@@ -49,4 +59,5 @@ export interface Write {
   readonly batches: readonly PlannedBatch[];
   readonly conditions: readonly PartitionCondition[];
   readonly saves: readonly PositionSave[];
+  readonly deletions?: readonly Deletion[];
 }

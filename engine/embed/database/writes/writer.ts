@@ -10,10 +10,12 @@ import type { RecordAddress } from "../api.ts";
 import { appendBatch, compress, makeTransactional, needsCompression, validate } from "./batches.ts";
 import type { Condition } from "./conditions.ts";
 import { JournalCommits } from "./journal_commits.ts";
+import { tombstonesElsewhere } from "./tombstones.ts";
 import { SharedTransaction, TransactionalProducer } from "./transactions.ts";
 import type { Ordered, PlannedBatch, Write } from "./write.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
+import { owned } from "../owned_partition.ts";
 import type { OwnedPartition } from "../owned_partition.ts";
 
 /** A write that has its offsets. The wrapper keeps `await` from waiting for `done`. */
@@ -33,6 +35,7 @@ interface Appended {
  *  W5  a write is acknowledged only after this database's earlier transactions in its partitions have ended, because
  *      they hide it from other processes
  *  W6  a topic is deleted only while no commit that other writes share has a part in it
+ *  W7  a write with deletions counts as one to every partition of their topics, because it looks for their keys there
  */
 export class Writer implements DeletionGuard {
   /** Resolves when the transaction that is committing has ended. Null if there is none. */
@@ -59,6 +62,7 @@ export class Writer implements DeletionGuard {
     const { batches, conditions, saves } = write;
     if (batches.length + saves.length + conditions.length === 0) return Promise.resolve([]);
     const isReady =
+      (write.deletions?.length ?? 0) === 0 &&
       batches.every((batch) => batch.target.lastWrite === null && !needsCompression(batch)) &&
       conditions.every(({ target }) => target.lastWrite === null) &&
       saves.every(({ position }) => position.lastWrite === null) &&
@@ -92,8 +96,10 @@ export class Writer implements DeletionGuard {
   }
 
   async #writeInOrder(write: Write): Promise<RecordAddress[]> {
-    const { batches, saves } = write;
+    const { batches, deletions = [], saves } = write;
+    const resultCount = batches.reduce((sum, { resultIndexes }) => sum + resultIndexes.length, 0);
     const ordered = new Set<Ordered>([
+      ...[...new Set(deletions.map(({ topic }) => topic))].flatMap(({ all }) => all.map(owned)), // W7
       ...batches.map(({ target }) => target),
       ...write.conditions.map(({ target }) => target),
       ...saves.map(({ position }) => position),
@@ -106,12 +112,18 @@ export class Writer implements DeletionGuard {
       let appended: Appended;
       try {
         await Promise.all(batches.filter(needsCompression).map(compress)).finally(() => earlier); // W1
+        if (deletions.length > 0) {
+          const tombstones = await tombstonesElsewhere(deletions, resultCount, this.#store.clock);
+          await Promise.all(tombstones.filter(needsCompression).map(compress));
+          write = { ...write, batches: [...tombstones, ...batches] };
+        }
         appended = await this.#append(write);
       } finally {
         for (const each of ordered) if (each.lastWrite === turn.promise) each.lastWrite = null;
         turn.resolve();
       }
-      return await appended.done;
+      const addresses = await appended.done;
+      return addresses.length > resultCount ? addresses.slice(0, resultCount) : addresses;
     } finally {
       mayEnd();
     }

@@ -3,7 +3,8 @@ import { afterAll, expect, test } from "bun:test";
 import { partitionOfKey } from "../../../../engine/cluster/client/partitioner.ts";
 import { openDatabase, startBroker } from "../../../../engine/embed/index.ts";
 import { adminAt } from "../../../support/testing/clients.ts";
-import { codeOf, newFolder, open, range, removeFolders, valuesOf } from "./helpers.ts";
+import { until } from "../../../support/programs/until.ts";
+import { COMPACTED, codeOf, newFolder, open, range, removeFolders, valuesOf } from "./helpers.ts";
 
 afterAll(removeFolders);
 
@@ -65,4 +66,46 @@ test("a key in several partitions is refused if its latest record or an offset i
   expect((await topic.append({ key: "k", value: "newest" })).offset).toBe(offset);
   expect((await topic.get("k"))?.value).toBe("newest");
   expect(await codeOf(topic.append({ key: "k", value: "stale" }, { ifLastOffset: offset }))).toBe("USAGE");
+});
+
+test.each(["producer", "gzip"])("a deleted key stays deleted after compaction; compression %s", async (compression) => {
+  await using db = await open();
+  const config = { ...COMPACTED, "delete.retention.ms": 0, "compression.type": compression };
+  const topic = await db.topic("t", { partitions: 3, config });
+  const deletions = [
+    () => topic.append([{ key: "k", value: null }]),
+    () => db.atomic().append(topic, { key: "k", value: null }).commit(),
+  ];
+  for (const remove of deletions) {
+    const [, addresses] = await Promise.all([topic.append({ key: "k", value: "old" }, OTHER), remove()]);
+    expect(addresses).toMatchObject([{ partition: ROUTED }]);
+    await until("the removal of the tombstone", async () => {
+      await topic.append({ key: "other", value: 1 }, { partition: ROUTED });
+      await topic.cleanUp();
+      return (await valuesOf(topic.read({ key: "k", partition: ROUTED }))).length === 0;
+    });
+    expect([await topic.get("k"), await Array.fromAsync(topic.keys())]).toEqual([null, ["other"]]);
+  }
+});
+
+test("a deletion reaches other partitions only if its conditions hold and it names none", async () => {
+  await using db = await open();
+  const topic = await db.topic("t", { partitions: 3 });
+  const old = await topic.append({ key: "k", value: "old", timestamp: 1 }, OTHER);
+  expect(await codeOf(topic.append({ key: "k", value: null }, { ifLastOffset: null }))).toBe("CONFLICT");
+  await topic.append([{ value: "filler" }, { key: "k", value: null }], { partition: (ROUTED + 2) % 3 });
+  expect(await valuesOf(topic.read(OTHER))).toEqual(["old"]);
+  const deleted = await topic.append({ key: "k", value: null });
+  expect([await valuesOf(topic.read(OTHER)), deleted.offset]).toEqual([["old", null], old.offset]);
+  expect(await codeOf(topic.append({ key: "k", value: "stale" }, { ifLastOffset: old.offset }))).toBe("USAGE");
+});
+
+test("a key that one write deletes and stores again ends with its value", async () => {
+  await using db = await open();
+  const topic = await db.topic("t", { partitions: 3 });
+  for (const partition of [0, 1, 2]) await topic.append({ key: "k", value: "old", timestamp: 1 }, { partition });
+  await topic.append([null, "new"].map((value) => ({ key: "k", value })));
+  expect(await valuesOf(topic.read())).toEqual(["old", "old", "old", null, null, null, "new"]);
+  const { offset } = (await topic.get("k"))!;
+  await topic.append({ key: "k", value: "newer" }, { ifLastOffset: offset });
 });
