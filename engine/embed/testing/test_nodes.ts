@@ -32,6 +32,9 @@ const DEFAULTS: ConfigValues = {
   "offsets.topic.num.partitions": 1,
   "transaction.state.log.num.partitions": 1,
   "share.coordinator.state.topic.num.partitions": 1,
+  // A test broker stands in for Kafka, so it has Kafka's retention and not the library's.
+  "log.retention.hours": 168,
+  "offsets.retention.minutes": 10_080,
   "log.initial.task.delay.ms": 0,
   "log.retention.check.interval.ms": 1000,
   "log.cleaner.backoff.ms": 1000,
@@ -204,7 +207,10 @@ export class TestNodes {
     const { nodeId } = seat;
     const isNew = seat.scratch === null;
     const dir = (seat.scratch ??= scratchDirectory()).path;
-    const config = configOf({ dir }, { ...DEFAULTS, ...this.#propertiesOf(seat), ...properties, "node.id": nodeId });
+    const config = configOf(
+      { dir, properties: { ...DEFAULTS, ...this.#propertiesOf(seat), ...properties } },
+      { "node.id": nodeId },
+    );
     const disk = scratchDisk((path) => syncs.sync(path));
     // No older release opens a test's directory, so it has every feature. A wipe keeps the cluster id.
     if (isNew) {
