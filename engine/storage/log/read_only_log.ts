@@ -24,7 +24,7 @@ import { JournaledRun } from "../segment/journaled_run.ts";
 import type { Clock } from "../../io/clock.ts";
 import { FileMemo } from "../../io/file_memo.ts";
 import { ForeignCheckpoints } from "./foreign_checkpoints.ts";
-import { LOG_OVERHEAD_BYTES, batchBytesOf } from "../../core/model/record_batch.ts";
+import { ATTRIBUTES_AT, LOG_OVERHEAD_BYTES, batchBytesOf } from "../../core/model/record_batch.ts";
 
 /** What the owner's journal has of one log. */
 export interface JournalWatch {
@@ -53,6 +53,16 @@ export interface ReadOnlyLogOptions {
   /** With these, a refresh reads only the files whose mtime has changed. */
   readonly clock?: Clock;
   readonly checkpoints?: ForeignCheckpoints;
+}
+
+/** The last batch that a refresh has found in a file. */
+interface SeenBatch {
+  readonly segmentBase: Offset;
+  /** Of the segment's file. */
+  readonly identity: string | null | undefined;
+  readonly position: number;
+  /** Its header up to the end of the CRC. */
+  readonly head: Uint8Array;
 }
 
 /** Read at a time from the tail; a larger batch makes the buffer grow to its size. */
@@ -95,6 +105,7 @@ export class ReadOnlyLog {
   #identities = new Map<Offset, string | null>();
   /** Of partition.metadata. A restored directory has the same topic id, but another history. */
   #identity: string | null = null;
+  #seen: SeenBatch | null = null;
   #logStartOffset = 0 as Offset;
   /** Bases of segments that have a `.swap` name only. */
   #swapped: ReadonlySet<Offset> = new Set();
@@ -174,10 +185,31 @@ export class ReadOnlyLog {
     const tail = this.#segments.at(-1);
     if (tail === undefined) return;
     this.#addJournaled(tail);
+    this.#isGone = this.#isOverwritten();
+    if (this.#isGone) return;
     this.#extendTail(tail);
     this.#completeFromJournal(tail);
+    this.#noteLastBatch(tail);
     this.#options.sync?.cover(this.#segments, [this.dir, this.#options.dir], journaledEnd);
     this.#logStartOffset = Math.min(start, this.logEndOffset) as Offset;
+  }
+
+  /** A copy over the files, or a truncation, gives the log another history than the one that readers have seen. */
+  #isOverwritten(): boolean {
+    const seen = this.#seen;
+    if (seen === null) return false;
+    const segment = this.#segments.findLast(({ baseOffset }) => baseOffset === seen.segmentBase);
+    if (segment === undefined) return false;
+    // Compaction replaces files, but never the last.
+    if (segment !== this.#segments.at(-1) && this.#identities.get(seen.segmentBase) !== seen.identity) return false;
+    return Buffer.compare(headAt(segment, seen.position), seen.head) !== 0;
+  }
+
+  #noteLastBatch(tail: ForeignSegment): void {
+    const { baseOffset: segmentBase, file, lastBatchAt: position } = tail;
+    if (position < 0 || this.#journaled.has(file.path)) return;
+    if (this.#seen?.segmentBase === segmentBase && this.#seen.position === position) return;
+    this.#seen = { segmentBase, identity: this.#identities.get(segmentBase), position, head: headAt(tail, position) };
   }
 
   /** Like `refresh`, for a reader that waits for records, and so needs no log start offset until there are some. */
@@ -389,6 +421,7 @@ export class ReadOnlyLog {
       for (let row = 0; row < this.#scan.count; row++) {
         if (this.#scan.baseOffset[row]! < end) return;
         end = (this.#scan.lastOffset[row]! + 1) as Offset;
+        tail.lastBatchAt = position;
         position += this.#scan.size[row]!;
         tail.extend(position, end);
       }
@@ -399,4 +432,9 @@ export class ReadOnlyLog {
       else if (this.#scan.count === 0 && !isFirst) return;
     }
   }
+}
+
+function headAt({ file }: ForeignSegment, position: number): Uint8Array {
+  const bytes = new Uint8Array(ATTRIBUTES_AT);
+  return bytes.subarray(0, file.read(bytes, 0, bytes.length, position));
 }

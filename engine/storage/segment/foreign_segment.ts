@@ -30,6 +30,8 @@ export class ForeignSegment implements ReadableSegment {
   readonly #indexes: LastIndex;
   readableEnd: Offset;
   readableBytes = 0;
+  /** The position of the last batch that was scanned, or -1. */
+  lastBatchAt = -1;
   /** The owner writes its index late, so these are the batch boundaries that this reader has seen. */
   readonly #boundaries: { readonly offset: Offset; readonly position: number }[] = [];
 

@@ -1,6 +1,6 @@
 import { afterAll, expect, test } from "bun:test";
 import { spawnSync } from "node:child_process";
-import { cpSync, existsSync, readdirSync, renameSync, rmSync, statSync } from "node:fs";
+import { cpSync, existsSync, readFileSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { openDatabase, openLog, startBroker } from "../../../../engine/embed/index.ts";
 import { TopicHandle } from "../../../../engine/embed/database/topic.ts";
@@ -115,6 +115,24 @@ test("a reader refuses a directory that a copy has replaced", async () => {
   expect((await (await again.topic("t")).get("k"))?.value).toBe("kept");
 });
 
+test.each(["short", "a longer history"])("a reader refuses files that were overwritten: %s", async (other) => {
+  const [dir, copy] = [newFolder(), newFolder()];
+  const write = async (to: string, value: string): Promise<void> => {
+    await using db = await open(to);
+    await (await db.topic("t")).append({ key: value, value });
+  };
+  await write(dir, "kept");
+  cpSync(dir, copy, { recursive: true });
+  await write(dir, "discarded");
+  await write(copy, other);
+  await using reader = await readOnly(dir);
+  const topic = await reader.topic("t");
+  expect((await topic.get("discarded"))?.value).toBe("discarded");
+  const segment = "t-0/00000000000000000000.log";
+  writeFileSync(`${dir}/${segment}`, readFileSync(`${copy}/${segment}`));
+  await expect(topic.get(other)).rejects.toThrow("open the database again");
+});
+
 test("a reader notices the deletion of a topic that never had records", async () => {
   const [dir, removedDir] = [newFolder(), newFolder()];
   await using db = await open(dir);
@@ -225,7 +243,8 @@ test("a refresh ends if the owner trims the segment after its size was read", as
   let reads = 0;
   file.size = () => size + 4_096;
   file.read = (...given) => (expect(++reads).toBeLessThan(9), read(...given));
-  expect([topic.endOffset(), reads]).toEqual([1, 1]);
+  // One read checks the last known batch, and one looks for the next.
+  expect([topic.endOffset(), reads]).toEqual([1, 2]);
 });
 
 test("a reader ignores the segments that an interrupted swap has yet to remove", async () => {
