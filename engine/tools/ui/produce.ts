@@ -73,7 +73,8 @@ async function recordOf(context: RequestContext, params: NewMessage): Promise<Re
 /** The broker copies what the user did not edit, so those bytes never pass through a text field. */
 async function originalOf(context: RequestContext, { original }: NewMessage): Promise<StoredRecord | null> {
   if (original === undefined || original === null) return null;
-  const record = await recordAt(context, original);
+  // The user has opened it, perhaps with "Include uncommitted".
+  const record = await recordAt(context, { ...original, committed: false });
   if (record.timestamp === original.time) return record;
   throw new Refusal("conflict", "another message is at the original's offset now: open it again");
 }

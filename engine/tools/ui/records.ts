@@ -93,14 +93,16 @@ export function sizeOf({ headers, key, value }: StoredRecord): number {
 /** Checks that the user may read it. */
 export async function recordAt(context: RequestContext, place: ApiRequest<"message">): Promise<StoredRecord> {
   const { offset, partition } = place;
+  const committed = place.committed ?? true;
   const topic = topicFor(context, READ_TOPIC, place.topic, partition);
-  const batches = await fetchBatches(context, { topic, partition, offset, bytesMax: 1, committed: false });
+  const batches = await fetchBatches(context, { topic, partition, offset, bytesMax: 1, committed });
   const turn = new Turn(context.clock);
   for (const record of (await batches.find(({ to }) => to > offset)?.open()) ?? []) {
     if (turn.isOver) await turn.next();
     if (record.offset === offset) return record;
   }
-  throw new Refusal("missing", `partition ${partition} has no message at offset ${offset}`);
+  const kind = committed ? "committed message" : "message";
+  throw new Refusal("missing", `partition ${partition} has no ${kind} at offset ${offset}`);
 }
 
 export async function wholeMessage(context: RequestContext, params: ApiRequest<"message">): Promise<WholeMessage> {

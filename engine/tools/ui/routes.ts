@@ -149,7 +149,11 @@ export const ROUTES: Routes = {
       ranges: listOf(record<PurgeRange>({ partition, start: count, end: count }), PARTITIONS_MAX),
     },
   },
-  message: { kind: "records", serve: wholeMessage, fields: { topic, partition, offset: count, decodesKeys } },
+  message: {
+    kind: "records",
+    serve: wholeMessage,
+    fields: { topic, partition, offset: count, committed: orNull(truth), decodesKeys },
+  },
   produce: {
     kind: "change",
     serve: produce,

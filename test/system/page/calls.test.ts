@@ -127,6 +127,11 @@ describe("messages", () => {
         (all) => all.includes(2),
       ),
     ).toEqual([2, 0]);
+    const { rows } = await site.call("messages", { ...QUERY, topic: "paid", start: "oldest" });
+    const [paid, aborted] = rows.map(({ offset, partition }) => ({ topic: "paid", partition, offset }));
+    expect((await site.call("message", paid!)).key).toBe(btoa("0"));
+    expect(await site.refusal("message", aborted!)).toStartWith("404");
+    expect((await site.call("message", { ...aborted!, committed: false })).key).toBe(btoa("1"));
   });
 });
 

@@ -13,7 +13,9 @@ export interface Api {
   createTopic(request: { topic: string; partitions: number; replicas: number; policy: string }): Nothing;
   deleteTopic(request: { topic: string }): Nothing;
   messages(request: MessageQuery): Found;
-  message(request: { topic: string; partition: number; offset: number } & KeyChoice): WholeMessage;
+  message(
+    request: { topic: string; partition: number; offset: number; committed?: boolean | null } & KeyChoice,
+  ): WholeMessage;
   fields(request: { topic: string } & KeyChoice): TopicFields;
   export(request: ExportQuery): Exported;
   planPurge(request: { topic: string; partition: number | null }): PurgePlan;

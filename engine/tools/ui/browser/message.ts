@@ -6,7 +6,7 @@ import type { Child } from "./dom.ts";
 import { count, formatName, hexDump, indentedJson, moment, size } from "./format.ts";
 import { foldAll, foldingJson } from "./json_view.ts";
 import { button, failure, loading, notice, table, withCommands } from "./parts.ts";
-import { choose, decodesKeys } from "./place.ts";
+import { choose, decodesKeys, wantsCommitted } from "./place.ts";
 import { produceDialog } from "./produce.ts";
 import { call } from "./server.ts";
 
@@ -24,7 +24,7 @@ export function openMessage(topic: string, partition: number, offset: number, pr
     dialog.close();
     produceDialog(topic, produced, { ...message, partition, offset });
   };
-  call("message", { topic, partition, offset, decodesKeys: decodesKeys() }).then(
+  call("message", { topic, partition, offset, committed: wantsCommitted(), decodesKeys: decodesKeys() }).then(
     (message) =>
       show(
         content,

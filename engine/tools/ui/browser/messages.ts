@@ -7,7 +7,7 @@ import { count, counted, moment, size } from "./format.ts";
 import { openMessage } from "./message.ts";
 import { button, failure, field, notice, select, table, timeField, timeInput, toggle } from "./parts.ts";
 import type { Column } from "./parts.ts";
-import { choose, chosen, decodesKeys } from "./place.ts";
+import { choose, chosen, decodesKeys, wantsCommitted } from "./place.ts";
 import { call, rest } from "./server.ts";
 import type { View } from "./server.ts";
 
@@ -52,7 +52,7 @@ export class Messages {
       start: (["oldest", "offset", "time"] as const).find((each) => each === chosen("start")) ?? "newest",
       at: Number(chosen("at")),
       text: chosen("text"),
-      committed: chosen("uncommitted") === "",
+      committed: wantsCommitted(),
       decodesKeys: decodesKeys(),
       rowsMax: PAGE_ROWS,
       rest: null,

@@ -19,6 +19,10 @@ export function chosen(name: string): string {
   return query().get(name) ?? "";
 }
 
+export function wantsCommitted(): boolean {
+  return chosen("uncommitted") === "";
+}
+
 export function decodesKeys(): boolean {
   return chosen("keys") !== "";
 }
