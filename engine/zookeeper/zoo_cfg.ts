@@ -1,4 +1,5 @@
 /** Parses ZooKeeper's configuration file, which may also contain Java system properties. */
+import { isLoopback } from "../core/config/listener.ts";
 import type { HostAndPort } from "../core/config/member_config.ts";
 import type { ClientPort, ZooSettings } from "./server/zoo_server.ts";
 import { readLoginRules } from "./zoo_logins.ts";
@@ -47,6 +48,9 @@ export function readZooConfig(properties: ReadonlyMap<string, string>, readText:
   const id = readId(file, dataDir, lines);
   const logDir = file.text("dataLogDir") ?? dataDir;
   const service = readService(file, lines.get(id));
+  const listensEverywhere = file.flag("quorumListenOnAllIPs");
+  const isExposed = listensEverywhere || lines.values().some(({ peer }) => !isLoopback(peer.host));
+  if (lines.size > 1 && isExposed) requireQuorumChoice(file, service);
   const hasMetrics = file.text("metricsProvider.className")?.endsWith("PrometheusMetricsProvider") === true;
   return {
     ...service,
@@ -54,7 +58,7 @@ export function readZooConfig(properties: ReadonlyMap<string, string>, readText:
     logDir,
     id,
     servers: new Map(lines.size > 1 ? Array.from(lines, ([each, { peer }]) => [each, peer]) : []),
-    listensEverywhere: file.flag("quorumListenOnAllIPs"),
+    listensEverywhere,
     quorumTls: readQuorumTls(file),
     autocreates: file.flag("db.autocreate", true),
     trustsEmptySnapshot: file.flag("snapshot.trust.empty"),
@@ -62,6 +66,16 @@ export function readZooConfig(properties: ReadonlyMap<string, string>, readText:
     shown: [...service.shown, ...Object.entries({ dataDir, dataLogDir: logDir, serverId: id })],
     ...file.finish(),
   };
+}
+
+/** Without TLS the peer port gives anybody the whole tree and takes writes, whatever clients must prove. */
+function requireQuorumChoice(file: ZooProperties, { passwords, ports }: Pick<ZooService, "passwords" | "ports">): void {
+  const securesClients = passwords.size > 0 || ports.some(({ tls }) => tls !== null);
+  if (!securesClients || file.text("sslQuorum") !== null) return;
+  file.problems.push(
+    "clients use SASL or TLS, but anybody could read and write the znodes through the peer port: " +
+      "set sslQuorum=true on all servers, or sslQuorum=false if only they can reach that port",
+  );
 }
 
 /** Reads the configuration for `serve`, which supplies the data directory and cluster. Throws UsageError. */

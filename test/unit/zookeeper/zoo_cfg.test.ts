@@ -54,6 +54,24 @@ test.each([
   expect(() => configOf(text)).toThrow(message);
 });
 
+test.each([
+  "clientPort=1 java.security.auth.login.config=jaas sessionRequireClientSASLAuth=true",
+  "clientPort=1 java.security.auth.login.config=jaas",
+  "secureClientPort=1 ssl.keyStore.location=k ssl.trustStore.location=t",
+])("an ensemble that secures its clients must choose sslQuorum: %s", (secured) => {
+  const jaas = 'Server { x.DigestLoginModule required user_app="sesame"; };';
+  const read = (text: string) => configOf(`${secured} ${text}`, { jaas });
+  const [remote, local] = ["server.1=a:1:2 server.2=b:1:2", "server.1=localhost:1:2 server.2=127.0.0.1:3:4"];
+  for (const open of [remote, `${remote} sslQuorum=`, `${local} quorumListenOnAllIPs=true`]) {
+    expect(() => read(open)).toThrow("set sslQuorum=true");
+  }
+  for (const allowed of [local, "server.2=b:1:2", `${remote} sslQuorum=false`]) {
+    expect(read(allowed).quorumTls).toBeNull();
+  }
+  const stores = "ssl.quorum.keyStore.location=k ssl.quorum.trustStore.location=t";
+  expect(read(`${remote} sslQuorum=true ${stores}`).quorumTls).not.toBeNull();
+});
+
 test("quorum TLS is mutual and verifies host names by default", () => {
   const tls = "clientPort=1 sslQuorum=true ssl.quorum.keyStore.location=k ssl.quorum.trustStore.location=t";
   expect(configOf(tls).quorumTls).toMatchObject({
