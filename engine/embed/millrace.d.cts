@@ -325,7 +325,7 @@ interface Salvaged {
     /** Likewise, but the gap had no offset left for their marker. Each ends with its producer's next marker. */
     readonly undecidedTransactions: readonly number[];
     readonly endOffset: number;
-    /** Records from `endOffset` on may be lost too, and their offsets are assigned again. */
+    /** Later records may be lost too, so the log continues far beyond their offsets. */
     readonly isEndUnknown: boolean;
     /** The directory with the replaced segments; null if there are none. */
     readonly keptIn: string | null;

@@ -60,7 +60,7 @@ export class RemovalWatch {
     for (const partition of this.#missed.splice(0)) {
       if (!(await this.#isMissing(partition))) continue;
       // The report latches the disk, after which nothing can be written.
-      this.#store.lost?.noteRemoved();
+      await this.#store.noteRemoved();
       this.#report(partition.log);
     }
     if (this.#unchecked.length === 0) this.#unchecked = [...this.#store.partitions.opened()];

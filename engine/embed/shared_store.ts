@@ -3,11 +3,9 @@ import { SharedInstances } from "../cluster/store/shared_instances.ts";
 import type { Store } from "../cluster/store/store.ts";
 import { openAlone } from "../cluster/store/store_opening.ts";
 import type { StoreOptions } from "../cluster/store/store_parts.ts";
-import { SILENT_LOGGER } from "../io/logger.ts";
 import { systemDisk } from "../io/system/disk_system.ts";
 import { refuseMachine } from "../storage/directory/machine_directory.ts";
 import { RemovalWatch } from "./removal_watch.ts";
-import { warnProgram } from "./warnings.ts";
 
 /** Keyed by the real path of the data directory. */
 const STORES = new SharedInstances<{ readonly store: Store; readonly watch: RemovalWatch }>();
@@ -21,9 +19,6 @@ export async function openSharedStore(options: Omit<StoreOptions, "disk">): Prom
   const { store } = await STORES.share(dir, {
     async open() {
       const opened = await openAlone({ ...options, disk, dir });
-      // A logger has had these warnings from the store.
-      const untold = options.logger === SILENT_LOGGER ? opened.lost?.warnings() : [];
-      for (const warning of untold ?? []) warnProgram(options.logger, warning);
       return { store: opened, watch: new RemovalWatch(opened, options.logger) };
     },
     join(shared) {

@@ -1,6 +1,8 @@
 import type { TimestampMs } from "../core/model/offsets.ts";
 import type { Clock } from "./clock.ts";
 import { CORRECTION_MS_MAX, JUMP_HOLD_MS, JumpGuard } from "./jump_guard.ts";
+import { RetentionHold } from "./retention_hold.ts";
+import type { HoldState } from "./retention_hold.ts";
 
 /** What the clocks of a cluster's nodes say, according to its controller. */
 export type ClusterTime =
@@ -36,22 +38,37 @@ type Clocks = Pick<Clock, "monotonicMs" | "wallMs">;
  *   waiting   a broker has not compared its clock with another node's yet, so nothing expires
  *   cluster   the median of the nodes' clocks, continued by the monotonic clock between heartbeats
  *
- * A jump of either time is held back by a JumpGuard.
+ * A jump of either time is held back by a JumpGuard, and one between two runs by a RetentionHold.
  */
 export class ExpiryClock {
+  readonly hold: RetentionHold;
   readonly #clock: Clocks;
   readonly #ownGuard: JumpGuard;
   #source: Source;
 
   constructor(clock: Clocks, isInCluster = false) {
     this.#clock = clock;
+    this.hold = new RetentionHold(clock);
     this.#ownGuard = new JumpGuard(clock);
     this.#source = isInCluster ? { kind: "waiting", sinceMs: clock.monotonicMs() } : { kind: "own" };
   }
 
   /** For deciding whether something has expired. */
   earliestMs(): TimestampMs {
-    return this.#guard()?.earliestMs() ?? (0 as TimestampMs);
+    const clockMs = this.#guard()?.earliestMs();
+    return (clockMs === undefined ? 0 : clockMs - this.hold.lagMs(clockMs)) as TimestampMs;
+  }
+
+  /** What the hold takes off `earliestMs`. */
+  heldBackMs(): number {
+    const clockMs = this.#guard()?.earliestMs();
+    return clockMs === undefined ? 0 : this.hold.lagMs(clockMs);
+  }
+
+  /** For the next run. Null while the time is not known. */
+  holdState(): HoldState | null {
+    const clockMs = this.#guard()?.earliestMs();
+    return clockMs === undefined ? null : this.hold.stateAt(clockMs);
   }
 
   /** For setting the time at which something will expire. Infinity while that cannot be told. */

@@ -14,6 +14,7 @@ import {
   incrementalAlterConfigsResponse,
 } from "../core/wire/api/44_incremental_alter_configs.ts";
 import type { InternalTopic } from "../server/coordinators/runtime/internal_topic.ts";
+import { LogDamaged } from "../storage/log/verdict.ts";
 
 const WRITE_TIMEOUT_MS = 5_000;
 /** A schema is stored as a JSON string, whose escapes can double its size. */
@@ -44,12 +45,13 @@ export function requireBrokers({ config, image, peers }: Store): void {
 }
 
 /** Why the registry must not serve from the topic, or null. */
-export function topicProblem({ image, lost }: Store): string | null {
+export function topicProblem({ image, partitions }: Store): string | null {
   if (!isRegistryTopic(image, SCHEMAS_TOPIC)) {
     const advice = `unless this node is still starting, restart it or set ${REGISTRY_MANAGED_CONFIG}=true`;
     return `${SCHEMAS_TOPIC} is missing or released: ${advice}`;
   }
-  if (lost?.isLost(SCHEMAS_TOPIC, 0) !== true) return null;
+  const failure = partitions.find(SCHEMAS_TOPIC, 0) ?? partitions.failureOf(image.topic(SCHEMAS_TOPIC)!.id, 0);
+  if (!(failure instanceof LogDamaged) || failure.damage.isRemoved !== true) return null;
   const advice = "put it back, restore a backup, or see docs/operate/schema-registry.md#ids";
   return `the directory ${SCHEMAS_TOPIC}-0 was removed, so new schemas would get the ids of old ones: ${advice}`;
 }

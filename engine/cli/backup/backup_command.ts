@@ -14,6 +14,7 @@ import { warningLine } from "../../tools/shell/error_line.ts";
 import { cellText, tableText } from "../../tools/shell/table.ts";
 import { RemoteVerifier } from "../../tools/backup/verify_remote.ts";
 import { parseLocation } from "../../tools/backup/open_store.ts";
+import { omissionsOf, remotePartsOf } from "../../tools/backup/lineage.ts";
 
 export const backupCommand: Command = {
   name: "backup",
@@ -54,9 +55,15 @@ async function backUp(flags: Flags, positionals: readonly string[], terminal: Te
   const options = { isFull: flags.switch("full"), keep: flags.number("keep", 1) ?? Infinity, takesOver };
   const dirs = nodeDirectories("backup", flags, positionals.slice(0, -1), target);
   const node = new LiveNode(systemDisk({ readOnly: true }), dirs);
+  // Only a deletion needs the store, which may take credentials that a backup otherwise does without.
+  const unstoredOf = async (manifest: Manifest) =>
+    flags.has("keep")
+      ? ((await new RemoteVerifier(undefined).verify(0, manifest)).gaps ?? remotePartsOf(manifest))
+      : [];
   const made = await withBackups(target, "write", terminal, async (tools) => {
-    const { id, manifest, removed } = await takeBackup(tools, node, options);
-    const lacking = manifest.lacks && { lacks: manifest.lacks };
+    const { id, manifest, removed } = await takeBackup(tools, node, { ...options, unstoredOf });
+    const omissions = omissionsOf(manifest);
+    const lacking = { ...(manifest.lacks && { lacks: manifest.lacks }), ...(omissions.length > 0 && { omissions }) };
     return { backup: id, ...summaryOf(manifest), addedBytes: tools.repository.addedBytes, removed, ...lacking };
   });
   const sizes = `${bytesText(made.bytes)}, ${bytesText(made.addedBytes)} new`;
@@ -64,13 +71,16 @@ async function backUp(flags: Flags, positionals: readonly string[], terminal: Te
   const line = `backup ${made.backup} of ${made.time}: ${counted(made.partitions, "partition")}, ${sizes}`;
   terminal.out(`${flags.switch("json") ? JSON.stringify(made) : line + gone}\n`);
   if (!flags.switch("json")) terminal.out(brokerLines(made.brokers));
+  for (const omission of flags.switch("json") ? [] : (made.omissions ?? []))
+    terminal.error(warningLine(`backup ${made.backup} lacks ${omission}`));
   if (made.lacks !== undefined) terminal.error(warningLine(lacksText(made.lacks, flags.has("keep"))));
   return 0;
 }
 
 function lacksText(ids: readonly number[], isKeeping: boolean): string {
-  const finding = `this node lacks data of backup ${ids.join(", ")}: it was restored, copied or emptied`;
-  return isKeeping ? `${finding}. --keep leaves those alone until you add --take-over` : finding;
+  const finding = `this node lacks data of backup ${ids.join(", ")}: it was restored, copied or damaged`;
+  const causes = `${finding}, or has records only in a tiered store that did not confirm them`;
+  return isKeeping ? `${causes}. --keep leaves those alone until you add --take-over` : finding;
 }
 
 async function show(flags: Flags, positionals: readonly string[], terminal: Terminal): Promise<number> {
@@ -87,8 +97,8 @@ async function show(flags: Flags, positionals: readonly string[], terminal: Term
           ? [`the manifest of backup ${backup} is damaged`]
           : chunksOf(manifest).flatMap(({ hash }) => damaged?.get(hash) ?? []);
       const ofStore = damaged && manifest && (await remote.verify(backup, manifest));
-      const { missing = [], warnings = [] } = ofStore ?? {};
-      const verdict = damaged === null ? "not verified" : missing.length > 0 ? "incomplete" : "sound";
+      const { gaps = [], missing = [], warnings = [] } = ofStore ?? {};
+      const verdict = damaged === null || gaps === null ? "not verified" : gaps.length > 0 ? "incomplete" : "sound";
       const state = problems.length > 0 ? "damaged" : verdict;
       const findings = { problems: [...problems, ...missing], ...(warnings.length > 0 && { warnings }) };
       return { backup, ...(manifest !== null && summaryOf(manifest)), state, ...findings };

@@ -73,7 +73,7 @@ export function findingLines({ found, partition, salvaged, topic }: Finding, fla
     ...undecidedTransactions.map(
       (offset) => `  undecided: the transaction from offset ${offset} ends with its producer's next marker`,
     ),
-    `  the log continues at offset ${endOffset}${isEndUnknown ? ", which may have been assigned before" : ""}`,
+    `  the log continues at offset ${endOffset}${isEndUnknown ? ", and later records may be lost too" : ""}`,
     ...(keptIn === null ? [] : [`  the damaged files are in ${keptIn}`]),
   ];
 }

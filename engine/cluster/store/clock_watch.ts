@@ -11,7 +11,7 @@ const HOLD = `${JUMP_HOLD_MS / 3_600_000} h`;
 export class ClockWatch {
   readonly #expiry: ExpiryClock;
   readonly #logger: Logger;
-  #logged: Problem["kind"] | null = null;
+  #logged: readonly Problem["kind"][] = [];
 
   constructor(expiry: ExpiryClock, logger: Logger) {
     this.#expiry = expiry;
@@ -19,6 +19,28 @@ export class ClockWatch {
   }
 
   problems(): Problem[] {
+    return [...this.#clockProblems(), ...this.#holdProblems()];
+  }
+
+  #holdProblems(): Problem[] {
+    const [first, ...others] = this.#expiry.hold.heldLogs();
+    if (first === undefined) return [];
+    const { partition, topic } = first;
+    const lagMs = this.#expiry.heldBackMs();
+    const why =
+      lagMs > 0
+        ? `the clock is ${Math.round(lagMs / 3_600_000)} h past the node's last run or backup`
+        : "they had already expired when they were written";
+    const more = others.length > 0 ? ` and ${others.length} more partitions` : "";
+    const reason =
+      `retention keeps expired records of ${topic}-${partition}${more} ` +
+      `for up to ${HOLD}, because ${why}. To keep them, correct the clock or raise retention.ms. To delete them, run ` +
+      "`millrace configs --alter --entity-type brokers --entity-default " +
+      `--add-config log.retention.confirmed.timestamp=${this.#expiry.earliestMs() + lagMs}\``;
+    return [{ kind: "retention_held", reason, topic, partition }];
+  }
+
+  #clockProblems(): Problem[] {
     const doubt = this.#expiry.doubt();
     if (doubt === null) return [];
     if (doubt.kind === "unconfirmed") {
@@ -35,15 +57,15 @@ export class ClockWatch {
     }
     const reason =
       `the system clock has jumped ${minutes} ${doubt.aheadMs > 0 ? "ahead" : "back"}, so data expires by the ` +
-      `earlier time for ${HOLD}. If the clock is wrong, correct it before you restart this node`;
+      `earlier time for ${HOLD}. If the clock is wrong, correct it within that time`;
     return [{ kind: "clock_jumped", reason }];
   }
 
   check(): void {
-    const [problem] = this.problems();
-    if (problem !== undefined && problem.kind !== this.#logged) {
-      this.#logger.warn("data does not expire by the system clock", { reason: problem.reason });
+    const problems = this.problems();
+    for (const { kind, reason } of problems) {
+      if (!this.#logged.includes(kind)) this.#logger.warn("data does not expire by the system clock", { reason });
     }
-    this.#logged = problem?.kind ?? null;
+    this.#logged = problems.map(({ kind }) => kind);
   }
 }

@@ -69,7 +69,7 @@ export class ReadOnlyPartition {
       );
     }
     const stored = directory.stored.get();
-    const damage = stored.damageOf(name, index, "kill");
+    const damage = stored.damageOf(name, index, "kill") ?? stored.removalOf(name, index, topic.id);
     if (damage !== null) throw damage;
     const folder = partitionDirectoryName(name, index);
     const journal = directory.journal.watch(topic.id, folder);

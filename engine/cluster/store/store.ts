@@ -19,7 +19,6 @@ import { Problems } from "../../core/model/problem.ts";
 import type * as Tiers from "../tier/tier.ts";
 import type { LazyPartitions } from "./lazy_partitions.ts";
 import { CLOCK_CHECK_MS, ClockWatch } from "./clock_watch.ts";
-import { LostPartitions } from "./lost_partitions.ts";
 import type { Partition, Successor } from "../../storage/partition/partition.ts";
 import type { Peers } from "./peers.ts";
 import { producerIdFloor } from "../metadata/rewound.ts";
@@ -39,8 +38,10 @@ import { OnDemandTopics, createOwnTopics } from "./topic_creation.ts";
 import type { CreateTopics } from "./topic_creation.ts";
 import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 import { deletedByLastRun } from "./interrupted_deletions.ts";
-import { reconcileFolders, warnOfLostFolders } from "./reconcile_folders.ts";
+import { isRemoved, reconcileFolders, settleLostFolders } from "./reconcile_folders.ts";
 import type { RunEnd } from "../../storage/log/run_end.ts";
+import { ClockMemory } from "./clock_memory.ts";
+import { DiskFault } from "../../core/model/errors.ts";
 
 export type ImageListener = (image: MetadataImage, delta: ImageDelta) => void;
 
@@ -76,8 +77,6 @@ export class Store implements MetadataAccess {
   /** Who answers the requests of administrators; null: this store does. */
   readonly controller: RemoteController | null;
   readonly moves: ReplicaMoves;
-  /** Null in a cluster, where a lost replica is copied from the others. */
-  readonly lost: LostPartitions | null;
   /** Null: tiered storage is off, and nothing of it is loaded. */
   readonly tier: Tiers.Tier | null;
   /** What is wrong now. */
@@ -89,6 +88,7 @@ export class Store implements MetadataAccess {
   readonly #listeners = new Set<ImageListener>();
   readonly #onDemand = new OnDemandTopics();
   readonly #cancelClockChecks: Cancel;
+  readonly #clockMemory: ClockMemory;
   #users = 1;
   #closing: Promise<void> | null = null;
 
@@ -105,6 +105,8 @@ export class Store implements MetadataAccess {
     this.logDirectories = parts.places.slice(directory.isFirstApart ? 1 : 0);
     this.peers = parts.peers;
     this.controller = parts.controller ?? null;
+    const { expiry } = parts.environment;
+    this.#clockMemory = new ClockMemory(expiry, parts.places[0]!, this.logDirectories[0]!);
     const { config, roles } = parts;
     const { clock, logger } = options;
     const released = (topicId: Uuid): void => this.#topics.reopen(topicId);
@@ -115,6 +117,7 @@ export class Store implements MetadataAccess {
     const { turnSteps } = slicesOf(options.tuning);
     this.#topics = new ServedTopics({ ...served, turnSteps, isMetadataNew: parts.isMetadataNew });
     this.partitions = this.#topics.partitions;
+    expiry.hold.confirmedMs = () => this.config.number("log.retention.confirmed.timestamp");
     this.moves = this.#prepareMoves(directory);
     this.problems.add(() => directory.problems());
     this.problems.add(() => this.#topics.problems());
@@ -129,12 +132,8 @@ export class Store implements MetadataAccess {
     const wasInterrupted = this.peers === null && directory.runEnd !== "clean";
     reconcileFolders(directory, metadata.image, this.nodeId, () =>
       wasInterrupted ? deletedByLastRun(options.disk, `${options.dir}/${METADATA_LOG_DIRECTORY}`) : new Set());
-    this.lost = this.peers === null ? new LostPartitions(this, directory, logger) : null;
-    if (this.lost === null) warnOfLostFolders(directory, logger);
-    else this.lost.load();
-    this.problems.add(() => this.lost?.problems() ?? []);
+    settleLostFolders(directory, this, logger);
     directory.start({
-      onEmptied: (log) => this.lost?.noteEmptied(log),
       onReopened: (log) => this.partitions.openedAt(log.topic, log.partition)?.replaceLog(log),
       describe: (topic, partition) => this.#topics.describe(topic, partition),
       highWatermarkOf: (log) => this.#highWatermarkOf(log),
@@ -145,9 +144,12 @@ export class Store implements MetadataAccess {
     if (parts.atStart !== undefined) this.#topics.openReplicas(parts.atStart);
     tier?.start();
     this.problems.add(() => tier?.problems() ?? []);
-    const clockWatch = new ClockWatch(parts.environment.expiry, logger);
+    const clockWatch = new ClockWatch(expiry, logger);
     this.problems.add(() => clockWatch.problems());
-    this.#cancelClockChecks = clock.every(CLOCK_CHECK_MS, () => clockWatch.check());
+    this.#cancelClockChecks = clock.every(CLOCK_CHECK_MS, () => {
+      clockWatch.check();
+      this.#clockMemory.save();
+    });
     void this.moves.resume();
     options.clock.after(0, () => void directory.noteRun(metadata.epoch));
   }
@@ -272,6 +274,16 @@ export class Store implements MetadataAccess {
     return this.#parts.directory.persistLogStart(log);
   }
 
+  /** Makes the checkpoints name the open logs whose directory was removed, so that the next start misses them. */
+  async noteRemoved(): Promise<void> {
+    if (this.peers !== null || !Iterator.from(this.partitions.opened()).some(({ log }) => isRemoved(log))) return;
+    try {
+      await this.persistLogStarts();
+    } catch (error) {
+      if (!(error instanceof DiskFault)) throw error; // the checkpoints have logged it
+    }
+  }
+
   /** See LogCleaner.compact. */
   compact(log: Log): Promise<boolean> {
     return this.#parts.directory.compact(log);
@@ -331,7 +343,8 @@ export class Store implements MetadataAccess {
     this.#cancelClockChecks();
     const tierStopped = this.tier?.stop();
     await this.moves.stop();
-    this.lost?.noteRemoved();
+    await this.#clockMemory.saveForStop();
+    await this.noteRemoved();
     this.#topics.retire();
     this.peers?.stop();
     if (tierStopped !== undefined) await tierStopped;

@@ -15,6 +15,10 @@ import { locationText } from "./ownership/owner_file.ts";
 import { findStoredEnd } from "./objects/stored_end.ts";
 import { onlyKafkaErrors } from "./tier_context.ts";
 import type { TierContext } from "./tier_context.ts";
+import { emptyBatch } from "../../storage/segment/empty_batch.ts";
+import { stampBatch } from "../../core/model/record_batch.ts";
+import type { Offset } from "../../core/model/offsets.ts";
+import { SALVAGE_NOTE_FILE, formatSalvageNote, readSalvageNote } from "../../storage/log/salvage_note.ts";
 
 export interface EmptyLeaderParts {
   readonly context: TierContext;
@@ -107,7 +111,7 @@ export class EmptyLeaders {
     const { context, released } = this.#parts;
     const { leaderEpoch, log, tried } = held;
     try {
-      const start = await this.#findStart(held);
+      const start = this.#skipGivenUp(held, await this.#findStart(held));
       context.requireRunning();
       if (!this.#isCurrent(held)) return;
       if (start === null) this.#cleared.set(log, leaderEpoch);
@@ -128,7 +132,8 @@ export class EmptyLeaders {
     const isOlderThanDisk =
       directory.hasNewDirectory && (this.#firstImage ?? context.host.image).topicById(id.topicId) !== undefined;
     const isRecovered = leaderEpoch >= RECOVERY_EPOCHS;
-    const isSuspect = isRecovered || isOlderThanDisk || directory.isLost(id.topic, id.index);
+    const isLost = directory.isLost(id.topic, id.index) || givenUpEnd(log) > 0;
+    const isSuspect = isRecovered || isOlderThanDisk || isLost;
     await catalog.refresh(id).catch(onlyKafkaErrors);
     const isListed = catalog.listOf(id).finished.length > 0;
     if (!isSuspect && !isListed) return null;
@@ -137,6 +142,19 @@ export class EmptyLeaders {
     const { notes, settings } = context;
     if (!isListed && (await notes.topic(id.topicId).read()) !== null) return null;
     throw new ObjectStoreError(`${locationText(settings)} lacks its segments: correct the bucket, prefix or mount`);
+  }
+
+  /** The records after the last upload are lost, and their offsets must not be assigned again. */
+  #skipGivenUp({ leaderEpoch, log }: Held, stored: RemoteStart | null): RemoteStart | null {
+    const to = givenUpEnd(log) as Offset;
+    if (to === 0) return stored;
+    if (stored === null) return { logStartOffset: to, localStartOffset: to, epochs: [], producers: null };
+    const from = stored.localStartOffset;
+    log.disk.replaceFile(`${log.dir}/${SALVAGE_NOTE_FILE}`, formatSalvageNote(from < to ? [{ from, to }] : []));
+    if (to <= from) return stored;
+    const filler = emptyBatch(to - from, this.#parts.context.clock.wallMs());
+    stampBatch(filler, 0, from, leaderEpoch);
+    return { ...stored, filler };
   }
 
   async #continueAt({ leaderEpoch, log: empty }: Held, start: RemoteStart): Promise<void> {
@@ -172,6 +190,11 @@ async function abortOpenTransactions(log: Log, leaderEpoch: LeaderEpoch): Promis
     await result.settled;
   }
   return open.length;
+}
+
+/** 0 unless the loss of the partition's directory was accepted. */
+function givenUpEnd({ dir, disk }: Log): number {
+  return Math.max(0, ...readSalvageNote(disk, dir).map(({ to }) => to));
 }
 
 function keyOf(topicId: Uuid, index: number): string {

@@ -5,6 +5,8 @@ import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import type { Log } from "../../storage/log/log.ts";
 import type { SealedSegment } from "../../storage/segment/sealed_segment.ts";
 import type { LocalPart } from "./plans.ts";
+import { isLargestConfirmed } from "../../storage/log/segment_age.ts";
+import { HeaderScanner } from "../../storage/segment/header_scanner.ts";
 
 /** What one upload covers. */
 export interface Uncopied {
@@ -14,6 +16,8 @@ export interface Uncopied {
 }
 
 const RELATIVE_OFFSET_MAX = 0x7fff_ffff;
+
+let scanner: HeaderScanner | null = null;
 
 /** The sealed segments that remote storage lacks, wholly or in part. */
 export function uncopiedOf({ logStartOffset, readableSegments, sealedSegments, tiering }: Log): Uncopied[] {
@@ -74,11 +78,16 @@ export function localPartOf(log: Log): LocalPart {
     get maxTimestamp(): TimestampMs {
       return newestMsOf(log, local);
     },
+    get copiedAtMs(): number {
+      return log.disk.modifiedMs(local.file.path);
+    },
   }));
   return { sealed, activeBytes: log.activeBytes };
 }
 
+/** A time index that its batch contradicts counts for nothing. */
 export function newestMsOf(log: Log, segment: SealedSegment): TimestampMs {
-  const { timestamp } = segment.largestTimestamp();
-  return timestamp >= 0 ? timestamp : (log.disk.modifiedMs(segment.file.path) as TimestampMs);
+  const largest = segment.largestTimestamp();
+  const isKnown = largest.timestamp >= 0 && isLargestConfirmed(segment, largest, (scanner ??= new HeaderScanner()));
+  return isKnown ? largest.timestamp : (log.disk.modifiedMs(segment.file.path) as TimestampMs);
 }

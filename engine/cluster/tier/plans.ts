@@ -13,10 +13,13 @@ export interface TieredLog extends Lineage {
 }
 
 /** A local or remote segment. */
-export type Extent = Pick<RemoteSegment, "baseOffset" | "maxTimestamp" | "nextOffset" | "sizeBytes">;
+export type Extent = Pick<RemoteSegment, "baseOffset" | "maxTimestamp" | "nextOffset" | "sizeBytes"> &
+  Partial<Pick<RemoteSegment, "copiedAtMs">>;
 
 export interface Retention extends Pick<LogConfig, "retentionBytes" | "retentionMs"> {
   readonly nowMs: TimestampMs;
+  /** Whether an expired segment is kept for now. */
+  readonly isHeld?: (segment: Extent) => boolean;
 }
 
 export interface LocalPart {
@@ -48,8 +51,8 @@ export function startAfterRetention(list: SegmentList, log: TieredLog, local: Lo
   return start;
 }
 
-function isExpired(segment: Extent, { nowMs, retentionMs }: Retention): boolean {
-  return retentionMs >= 0 && nowMs - segment.maxTimestamp > retentionMs;
+function isExpired(segment: Extent, { isHeld, nowMs, retentionMs }: Retention): boolean {
+  return retentionMs >= 0 && nowMs - segment.maxTimestamp > retentionMs && isHeld?.(segment) !== true;
 }
 
 export function remoteBytes(list: SegmentList, log: TieredLog): number {

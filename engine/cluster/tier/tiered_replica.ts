@@ -2,7 +2,7 @@ import { assert } from "../../core/base/assert.ts";
 import { isOffloaded } from "../../core/config/log_config.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
-import type { Offset } from "../../core/model/offsets.ts";
+import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import { ObjectStoreError } from "../../io/object_store.ts";
 import type { Log } from "../../storage/log/log.ts";
 import { enforceAndTell } from "../../storage/log/logged_retention.ts";
@@ -111,14 +111,19 @@ export class TieredReplica {
   async retain(): Promise<void> {
     if (!this.history.isTiered) return;
     if (this.partition.isLed) {
-      const start = startAfterRetention(
-        this.#catalog.listOf(this.id),
-        this.view,
-        localPartOf(this.log),
-        this.#retention,
-      );
+      const [list, retention] = [this.#catalog.listOf(this.id), this.#retention];
+      const startBy = (rules: Retention): Offset => startAfterRetention(list, this.view, localPartOf(this.log), rules);
+      const { expiry } = this.#context.host.environment;
+      const { retentionBytes, retentionMs } = retention;
+      const unheld = startBy({
+        retentionBytes,
+        retentionMs,
+        nowMs: (this.log.expiryMs + expiry.heldBackMs()) as TimestampMs,
+      });
+      const start = unheld > this.view.logStartOffset ? startBy(retention) : unheld;
+      expiry.hold.noteLog(this.log, start < unheld, "remote");
       this.history.moveStart(start, "retention");
-    }
+    } else this.#context.host.environment.expiry.hold.noteLog(this.log, false, "remote");
     await this.#deleteLocal();
   }
 
@@ -192,9 +197,17 @@ export class TieredReplica {
   }
 
   get #retention(): Retention {
-    const { config, expiryMs: nowMs } = this.log;
+    const { config, expiryMs } = this.log;
+    const { expiry } = this.#context.host.environment;
     const isOff = !config.cleanupPolicy.includes("delete") || this.#context.delaysRetention;
-    return { retentionMs: isOff ? -1 : config.retentionMs, retentionBytes: isOff ? -1 : config.retentionBytes, nowMs };
+    const clockMs = (expiryMs + expiry.heldBackMs()) as TimestampMs;
+    return {
+      retentionMs: isOff ? -1 : config.retentionMs,
+      retentionBytes: isOff ? -1 : config.retentionBytes,
+      nowMs: expiry.hold.hasOutlasted(config.retentionMs) ? clockMs : expiryMs,
+      isHeld: ({ copiedAtMs: modifiedMs = 0, maxTimestamp: newestMs }) =>
+        expiry.hold.isRecentCopy({ newestMs, modifiedMs, nowMs: clockMs }, config.retentionMs),
+    };
   }
 
   /** Only below the last stable offset: no election and no open transaction changes what is there. */

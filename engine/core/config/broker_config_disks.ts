@@ -1,7 +1,7 @@
 import { define } from "./broker_config_definition.ts";
 import { atLeast } from "./config_definition.ts";
 
-/** Disk monitoring configs. Apache Kafka has none of these. */
+/** Configs that protect stored data. Apache Kafka has none of these. */
 export const DISK_CONFIGS = [
   define(
     "log.flush.stall.timeout.ms",
@@ -9,6 +9,13 @@ export const DISK_CONFIGS = [
     "5000",
     "Millrace only: a disk counts as stalled while an fsync or other file system call takes longer than this, in milliseconds.",
     { check: atLeast(100) },
+  ),
+  define(
+    "log.retention.confirmed.timestamp",
+    "long",
+    "-1",
+    "Millrace only: retention no longer holds back deletions for a start or a copy of old records up to this time, in milliseconds since 1970.",
+    { check: atLeast(-1), update: "cluster-wide" },
   ),
   define(
     "log.scrub.interval.ms",

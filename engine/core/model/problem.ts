@@ -29,6 +29,7 @@ export const PROBLEM_LEVELS = {
   clock_jumped: "warn",
   clock_differs: "warn",
   clock_unconfirmed: "warn",
+  retention_held: "warn",
   upkeep_failed: "warn",
   checkpoint_not_written: "warn",
   folder_not_used: "warn",

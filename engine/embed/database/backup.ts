@@ -13,6 +13,7 @@ import { requireKnown } from "../options.ts";
 import type { DatabaseBackup, DatabaseBackupOptions } from "./api.ts";
 import { requireCount, requireFlag } from "./arguments.ts";
 import type { SharedEngine } from "./shared_engine.ts";
+import { omissionsOf } from "../../tools/backup/lineage.ts";
 
 export async function backUp(
   { machine, store }: SharedEngine,
@@ -37,7 +38,8 @@ export async function backUp(
         "older backups have data that this database lacks, and are kept: see docs/reference/backup.md#backup";
       machine.logger.warn(text, { backups: manifest.lacks.join() });
     }
-    return { id, addedBytes: repository.addedBytes, warnings: lackWarnings(id, manifest) };
+    const omissions = omissionsOf(manifest).map((omission) => `backup ${id} lacks ${omission}`);
+    return { id, addedBytes: repository.addedBytes, warnings: [...omissions, ...lackWarnings(id, manifest)] };
   } finally {
     place.close();
   }

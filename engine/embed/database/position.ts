@@ -1,5 +1,4 @@
 import { KafkaError, UsageError } from "../../core/model/errors.ts";
-import { OFFSETS_TOPIC } from "../../server/coordinators/runtime/internal_topic.ts";
 import { requireKnown } from "../options.ts";
 import type { PositionResetOptions, RecordAddress, TopicPosition } from "./api.ts";
 import { listOf } from "./arguments.ts";
@@ -21,10 +20,8 @@ export class StoredPosition implements TopicPosition {
   readonly #knownRecords = new Map<number, { readonly from: number; readonly to: number }>();
 
   static async load(topic: TopicPartitions, name: string): Promise<StoredPosition> {
-    const { coordinators, store } = topic.session.owner;
     const position = new StoredPosition(topic, name);
     await position.state.load();
-    store.lost?.refuse(OFFSETS_TOPIC.name, coordinators.groups.partitionOf(name));
     return position;
   }
 

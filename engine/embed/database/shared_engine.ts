@@ -83,7 +83,6 @@ export class SharedEngine implements Engine {
       servedPartition(this.store, topic, index),
     );
     for (const { log } of partitions) log.compaction.dropsSpentMarkers = this.store.peers === null;
-    for (const { index } of partitions) this.store.lost?.refuse(topic.name, index);
     const isInterrupted = (each: Partition) => !this.#partitions.has(each) && each.log.firstUnstableOffset !== null;
     if (partitions.some(isInterrupted)) await this.writer.recover();
     return partitions.map((partition) => this.open(partition));

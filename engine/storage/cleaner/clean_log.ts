@@ -25,6 +25,7 @@ import type { SealedSegment } from "../segment/sealed_segment.ts";
 import { positionOf } from "../segment/segment_lookup.ts";
 import { SNAPSHOT_SUFFIX, parseSegmentFileName } from "../segment/segment_names.ts";
 import { SpentMarkers } from "./spent_markers.ts";
+import { confirmOutcomes } from "./confirm_outcomes.ts";
 
 /** Kafka's log.cleaner.* configs, per cleaning. */
 export interface CleaningSettings {
@@ -185,14 +186,22 @@ class LogCleaning {
     const map = this.#map;
     const transactions = new CleanedTransactions();
     transactions.expect(log.abortedTransactions(firstDirtyOffset, range.endOffset));
+    const confirm = () => confirmOutcomes(log, transactions, (map.latestOffset + 1) as Offset, this.#task.pace);
     for (const segment of this.#dirty()) {
       const position = await this.#positionIn(segment, firstDirtyOffset);
       this.#reader.begin(segment, position < 0 ? segment.readableBytes : position);
-      if (!await this.#mapSegment(transactions)) return;
+      if (!await this.#mapSegment(transactions)) return confirm();
       map.advanceTo((segment.nextOffset - 1) as Offset);
     }
     // On a follower the range may end in a gap that its leader's compaction has left.
     if (map.latestOffset < firstDirtyOffset) map.advanceTo((range.endOffset - 1) as Offset);
+    await confirm();
+  }
+
+  #isAborted(transactions: CleanedTransactions): boolean {
+    const { bytes, isTransactional, lastOffset, producerId, start } = this.#reader;
+    const hasRecords = isTransactional && batch.recordsCountOf(bytes, start) > 0;
+    return transactions.onData(producerId, lastOffset, isTransactional, hasRecords);
   }
 
   /** False: the map is full. */
@@ -205,7 +214,7 @@ class LogCleaning {
         const { lastOffset, producerId } = reader;
         if (reader.isControl) {
           transactions.onControl(reader.controlKind, producerId, lastOffset);
-        } else if (!transactions.onData(producerId, lastOffset, reader.isTransactional)) {
+        } else if (!this.#isAborted(transactions)) {
           try {
             if (!await this.#mapBatch()) return false;
           } catch (error) {
@@ -314,6 +323,7 @@ class LogCleaning {
       }
       this.#bytesWritten += output.sizeBytes;
       if (!isChanged) return;
+      await confirmOutcomes(log, transactions, last.nextOffset, this.#task.pace);
       sealed = await output.seal(last.nextOffset, last.file);
       const { pace } = this.#task;
       await pace.during(syncAll(output.writtenFiles));
@@ -367,7 +377,7 @@ class LogCleaning {
     const { isControl, horizonMs, lastOffset, producerEpoch, producerId } = reader;
     const mayGo = isControl
       ? transactions.onControl(reader.controlKind, producerId, lastOffset)
-      : transactions.onData(producerId, lastOffset, reader.isTransactional);
+      : this.#isAborted(transactions);
     const judged = { lastOffset, producerId, producerEpoch, isControl, horizonMs, mayGo };
     const rules = lastOffset < this.#purgeLimit ? this.#rules : { ...this.#rules, nowMs: -Infinity as TimestampMs };
     const kind = isControl && this.#spentMarkers !== null ? reader.controlKind : null;

@@ -1,5 +1,7 @@
 import type { Offset } from "../../core/model/offsets.ts";
 import type { AbortedTransaction } from "../segment/txn_index.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { KafkaError } from "../../core/model/errors.ts";
 
 /** What a control batch says, as far as compaction cares. "empty": an earlier cleaning took its record. */
 export type ControlKind = "commit" | "abort" | "empty" | "other";
@@ -8,6 +10,13 @@ interface OngoingAbort {
   readonly aborted: AbortedTransaction;
   /** A batch of it was met: the marker is still needed. */
   hasData: boolean;
+}
+
+/** The index has no checksum, so the markers are its second witness. */
+export function wrongIndex(offset: Offset): KafkaError {
+  const remedy = "stop the broker and delete the partition's .timeindex files, so that it rebuilds its indexes";
+  const text = `the transaction index contradicts the marker at offset ${offset}: ${remedy}`;
+  return new KafkaError(ErrorCode.CORRUPT_MESSAGE, text);
 }
 
 /**
@@ -23,6 +32,8 @@ export class CleanedTransactions {
   readonly #onKeptAbort: (aborted: AbortedTransaction) => void;
   /** Producers with a batch of a transaction that was not aborted. */
   readonly #committing = new Set<number>();
+  /** Those of them that have records. The index can omit an aborted transaction that has only empty batches left. */
+  readonly #withRecords = new Set<number>();
   readonly #aborting = new Map<number, OngoingAbort>();
   /** By first offset; not reached yet. */
   #ahead: AbortedTransaction[] = [];
@@ -39,12 +50,13 @@ export class CleanedTransactions {
   }
 
   /** A data batch. True: it was aborted. */
-  onData(producerId: number, lastOffset: Offset, isTransactional: boolean): boolean {
+  onData(producerId: number, lastOffset: Offset, isTransactional: boolean, hasRecords = true): boolean {
     this.#reach(lastOffset);
     if (!isTransactional) return false;
     const ongoing = this.#aborting.get(producerId);
     if (ongoing === undefined) {
       this.#committing.add(producerId);
+      if (hasRecords) this.#withRecords.add(producerId);
       return false;
     }
     ongoing.hasData = true;
@@ -56,12 +68,26 @@ export class CleanedTransactions {
     this.#reach(lastOffset);
     if (kind === "empty") return true;
     if (kind === "other") return false;
-    if (kind === "commit") return !this.#committing.delete(producerId);
     const ongoing = this.#aborting.get(producerId);
+    const isIndexWrong = kind === "commit"
+      ? ongoing !== undefined && ongoing.aborted.lastOffset >= lastOffset
+      : this.#withRecords.has(producerId);
+    if (isIndexWrong) throw wrongIndex(lastOffset);
+    this.#withRecords.delete(producerId);
+    if (kind === "commit") return !this.#committing.delete(producerId);
     this.#aborting.delete(producerId);
     if (ongoing === undefined || !ongoing.hasData) return true;
     this.#onKeptAbort(ongoing.aborted);
     return false;
+  }
+
+  /** By producer, the transactions with data whose marker has not come yet: its offset, or null for a commit. */
+  unfinished(): Map<number, Offset | null> {
+    const aborts = this.#aborting.entries().filter(([, { hasData }]) => hasData);
+    return new Map<number, Offset | null>([
+      ...this.#withRecords.values().map((producerId) => [producerId, null] as const),
+      ...aborts.map(([producerId, { aborted }]) => [producerId, aborted.lastOffset] as const),
+    ]);
   }
 
   #reach(offset: Offset): void {

@@ -1,6 +1,6 @@
 import type { DirectoryEntry, Disk } from "../../io/disk.ts";
 import { DataDirectoryError, DiskFault } from "../../core/model/errors.ts";
-import { OFFSET_CHECKPOINT_FILES, PURGED_FILE } from "../log/checkpoint_file.ts";
+import { FRONTS_FILE, OFFSET_CHECKPOINT_FILES, PURGED_FILE } from "../log/checkpoint_file.ts";
 import { CLEAN_SHUTDOWN_FILE } from "./clean_shutdown.ts";
 import {
   BROKERS_DIRECTORY,
@@ -24,6 +24,7 @@ import {
 import type { MetaProperties } from "./meta_properties.ts";
 import { SCRUB_NOTE_FILE } from "../segment/scrub_note.ts";
 import { LOG_SUFFIX } from "../segment/segment_names.ts";
+import { CLOCK_NOTE_FILE } from "./clock_note.ts";
 
 /** A data directory as it lies there, read without a lock and without changing anything. */
 export interface DirectoryState {
@@ -57,6 +58,8 @@ const FORMAT_FILES: ReadonlySet<string> = new Set([
   CLEAN_SHUTDOWN_FILE,
   SCRUB_NOTE_FILE,
   PURGED_FILE,
+  FRONTS_FILE,
+  CLOCK_NOTE_FILE,
   RESERVE_FILE,
 ]);
 

@@ -6,7 +6,7 @@ import { andThen, attempt } from "../../io/file_steps.ts";
 import type { Logger } from "../../io/logger.ts";
 import { DataDirectoryError, DiskFault, KafkaError } from "../../core/model/errors.ts";
 import type { LogConfig } from "../../core/config/log_config.ts";
-import type { Offset } from "../../core/model/offsets.ts";
+import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import type { Problem } from "../../core/model/problem.ts";
 import { expiresAtMs } from "./closed_retention.ts";
 import type { DirectoryCheckpoints } from "../log/directory_checkpoints.ts";
@@ -86,8 +86,6 @@ export interface PartitionSource {
   /** Null: no such partition on this node; its directory is set aside by whoever finds that out. */
   describe(topic: string, partition: number): { topicId: Uuid; config: LogConfig } | null;
   highWatermarkOf(log: Log): Offset;
-  /** The log was opened empty: its directory had records at the start, and has been removed since. */
-  onEmptied?(log: Log): void;
   /** A repair has closed the partition's log, and opened this one in its place. */
   onReopened?(log: Log): void;
   /** Absent: this node is alone. */
@@ -101,6 +99,7 @@ export interface UpkeepEntry extends UnopenedLog {
   readonly partition: number;
   readonly log: Log | null;
   readonly needsRecovery: boolean;
+  readonly failure: Error | null;
   /** While the log is not open: when retention has to look at it again, under this config. */
   outlook: { readonly config: LogConfig; readonly expiresAtMs: number } | null;
 }
@@ -159,13 +158,15 @@ export class DirectoryUpkeep {
         await this.#forActiveLogs((log) => {
           // Until a replica has an entry, the loss of its first segment cannot be noticed.
           if (hasPeers && !checkpoints.hasLogStart(log.topic, log.partition)) this.#noteLogStart(log);
+          this.#noteFront(log);
           this.#noteHighWatermark(log);
           // Recovery can tell damage from a torn write only below this point, so it should be recent.
           this.#noteRecoveryPoint(log);
         });
         await checkpoints.writeHighWatermarks();
         await checkpoints.writeRecoveryPoints();
-        if (hasPeers) await checkpoints.writeLogStarts();
+        await checkpoints.writeLogStarts();
+        await checkpoints.writeFronts();
       }),
     );
     this.#every(settings.recoveryPointIntervalMs, () => void this.checkpointRecoveryPoints());
@@ -316,6 +317,13 @@ export class DirectoryUpkeep {
     const isNeeded = log.logStartOffset > firstBase || log.config.remoteStorageEnable;
     const start = isNeeded || this.#options.environment.hasPeers ? log.front.explainedStart : null;
     this.#options.checkpoints.setLogStart(log.topic, log.partition, start);
+    this.#noteFront(log);
+  }
+
+  /** A log with one segment needs no entry, because it would lose its end too. Remote segments replace local ones. */
+  #noteFront({ config, partition, sealedSegments: [first], topic }: Log): void {
+    if (first === undefined || this.#options.environment.hasPeers || config.remoteStorageEnable) return;
+    this.#options.checkpoints.raiseFront(topic, partition, first.baseOffset);
   }
 
   #noteHighWatermark(log: Log): void {
@@ -340,16 +348,14 @@ export class DirectoryUpkeep {
       await this.#work.run(entries(), (entry) => {
         if (environment.disk.fault !== null || !this.#mayExpire(entry)) return null;
         const log = this.#opened(entry);
-        const countMax = environment.hasPeers ? 0 : 1;
-        return log && andThen(this.#deleteOldest(log, countMax), (isMoreDue) => isMoreDue && unfinished.push(log));
+        return log && andThen(this.#deleteOldest(log, 0), (isMoreDue) => isMoreDue && unfinished.push(log));
       }, RETENTION_PAUSE_MS);
-      const rest = environment.hasPeers ? await this.#deleteOfReplicas(unfinished) : unfinished;
-      for (const log of rest) await this.#deleteRest(log);
+      for (const log of await this.#deleteFirstOfEach(unfinished)) await this.#deleteRest(log);
     });
   }
 
-  /** Their starts have moved, and one write of the checkpoint covers them all. Returns those with more to delete. */
-  async #deleteOfReplicas(logs: readonly Log[]): Promise<Log[]> {
+  /** One write of the checkpoint covers all their new starts or fronts. Returns those with more to delete. */
+  async #deleteFirstOfEach(logs: readonly Log[]): Promise<Log[]> {
     await this.#work.run(logs, (log) => log.isOpen && this.#noteLogStart(log));
     const unfinished: Log[] = [];
     const deleteOldest = (log: Log) => andThen(this.#deleteOldest(log), (isDue) => isDue && unfinished.push(log));
@@ -384,10 +390,11 @@ export class DirectoryUpkeep {
   #mayExpire(entry: UpkeepEntry): boolean {
     if (entry.log !== null) return entry.log.retention.mayBeDue(entry.log.expiryMs);
     if (entry.needsRecovery) return true;
+    if (entry.failure instanceof LogDamaged) return false;
     const config = this.#source?.describe(entry.topic, entry.partition)?.config;
     if (config === undefined) return false;
     const { checkpoints, environment: { disk, expiry }, dirOf } = this.#options;
-    const nowMs = expiry.earliestMs();
+    const nowMs = (expiry.earliestMs() + expiry.heldBackMs()) as TimestampMs;
     if (entry.outlook?.config !== config) {
       try {
         const { logStartOffset } = checkpoints.of(entry.topic, entry.partition);

@@ -295,6 +295,18 @@ export class LogDirectories {
     }
   }
 
+  /** On a single node, after `reconcile`. `noted` are lost too, although the checkpoints have forgotten them. */
+  refuseLost(noted: readonly PartitionName[]): void {
+    const refused = new Set(this.#lost);
+    for (const directory of this.#directories()) {
+      directory.settleLost(refused);
+      for (const name of directory.lostFolders) refused.delete(name);
+    }
+    for (const { partition, topic } of noted) {
+      if (!this.hasPartition(topic, partition)) this.#holders[0]!.directory.refuseRemoved(topic, partition);
+    }
+  }
+
   /** Reported in the startup log. */
   get lostFolders(): readonly string[] {
     return [...this.#lost];
@@ -310,7 +322,7 @@ export class LogDirectories {
 
   /** `named`: the directory that the metadata names for it, which counts while the log has no folder. */
   openLog(topic: string, partition: number, topicId: Uuid, config: LogConfig, named?: Uuid): Log {
-    this.#clearReplaced(topic, partition, topicId, named);
+    if (this.#holders.length > 1) this.#clearReplaced(topic, partition, topicId, named);
     const id = this.settle(topic, partition, named);
     const member = this.#members.find((one) => one.id === id);
     if (member === undefined) {

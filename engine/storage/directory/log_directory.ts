@@ -26,7 +26,7 @@ import type { PartitionEntry } from "./partition_entries.ts";
 import { DeletedFolders } from "./deleted_folders.ts";
 import { ClosingPace } from "../log/closing_pace.ts";
 import { DirectoryCheckpoints } from "../log/directory_checkpoints.ts";
-import { LOCK_FILE, partitionDirectoryName } from "../log/directory_names.ts";
+import { LOCK_FILE, parsePartitionDirectory, partitionDirectoryName } from "../log/directory_names.ts";
 import { inspectDirectory } from "./directory_state.ts";
 import type { DirectoryState, ExpectedIdentity } from "./directory_state.ts";
 import { DirectoryUpkeep } from "./directory_upkeep.ts";
@@ -51,7 +51,7 @@ import { SpaceGuard } from "./space_guard.ts";
 import type { Syncer } from "../segment/syncer.ts";
 import { returningStrays } from "./strays.ts";
 import type { LastRun } from "./run_note.ts";
-import { LogVerdicts } from "./log_verdicts.ts";
+import { LogVerdicts, isRebuilt } from "./log_verdicts.ts";
 import { LogDamaged } from "../log/verdict.ts";
 import { notWritable, takeLock } from "./directory_lock.ts";
 import { isUnclean, keepsOrder, runEndOf } from "../log/run_end.ts";
@@ -170,7 +170,9 @@ export class LogDirectory {
     });
     const journalEnds = this.#replayJournal(options.nodeDirs);
     const note = readRunNote(this.#disk, this.dir, lock);
-    this.#checkpoints = new DirectoryCheckpoints(this.#disk, this.dir, this.#logger, this.#environment.clock);
+    const { clock, hasPeers } = this.#environment;
+    this.#checkpoints = new DirectoryCheckpoints(this.#disk, this.dir, this.#logger, clock, hasPeers);
+    this.#checkpoints.removeOutdatedFronts();
     const marker = this.#takeMarker();
     this.#lastRun = { ...note, isFormatted: state.meta !== null, hasCleanMarker: marker !== null };
     this.#runEnd = runEndOf({ ...this.#lastRun, isOfLastEpoch: false });
@@ -184,7 +186,10 @@ export class LogDirectory {
     const isThere = (topic: string, index: number): boolean => this.hasPartition(topic, index);
     const lost = this.#checkpoints.missing(isThere);
     this.lostFolders = new Set(lost.map(({ partition, topic }) => partitionDirectoryName(topic, partition)));
-    this.lacksFolders = this.#checkpoints.keepOnly(isThere);
+    // A single node keeps the evidence of a loss, until `settleLost`.
+    const isKept = (topic: string, index: number): boolean =>
+      isThere(topic, index) || (!hasPeers && this.lostFolders.has(partitionDirectoryName(topic, index)));
+    this.lacksFolders = this.#checkpoints.keepOnly(isKept);
     const parts = this.#sharedParts();
     this.truncation = new LogTruncation(parts);
     this.removal = new LogRemoval(parts, this.#deleted);
@@ -404,12 +409,15 @@ export class LogDirectory {
     // The checkpoints forget a deleted topic before its name is used again, so a foreign topic id is a loss, too.
     const { highWatermark, recoveryPoint } = this.#checkpoints.of(topic, partition);
     const hadRecords = entry !== null && Math.max(highWatermark ?? 0, recoveryPoint) > 0;
+    const isOnlyCopy = hadRecords && !this.#environment.hasPeers && !isRebuilt(topic);
     if (entry !== null && !this.#isOfTopic(entry, topicId)) {
-      this.removal.setAside(topic, partition);
+      this.removal.setAside(topic, partition, isOnlyCopy);
       entry = null;
     }
     if (entry?.failure instanceof LogDamaged) throw entry.failure;
-    const isRemoved = hadRecords && !this.#disk.exists(`${this.dir}/${partitionDirectoryName(topic, partition)}`);
+    if (isOnlyCopy && !this.#disk.exists(`${this.dir}/${partitionDirectoryName(topic, partition)}`)) {
+      throw this.refuseRemoved(topic, partition);
+    }
     const options = {
       ...this.#placeOf(topic, partition),
       topicId,
@@ -422,7 +430,8 @@ export class LogDirectory {
       }),
     };
     const needsVerdict = entry !== null && !entry.isTruncating;
-    const log = needsVerdict ? this.verdicts.open(options) : Log.open(options);
+    const frontOffset = this.#checkpoints.frontOf(topic, partition);
+    const log = needsVerdict ? this.verdicts.open(options, frontOffset) : Log.open(options);
     if (entry === null) this.#entries.add({ topic, partition, log });
     else {
       entry.log = log;
@@ -432,7 +441,7 @@ export class LogDirectory {
       entry.needsRecovery = false;
     }
     this.#opened(log);
-    if (isRemoved) this.#source?.onEmptied?.(log);
+    if (!log.isOnDisk) this.#checkpoints.dropFront(topic, partition);
     // Recovery empties a log that ends below its start. After a DiskFault the checkpoint file still has it.
     if (!log.isOnDisk && log.logEndOffset > 0) log.persistEmptyStart().catch(ignore);
     return log;
@@ -458,6 +467,7 @@ export class LogDirectory {
       partition,
       policy: policyOfTopic(topic),
       wasCompacted: this.wasCompacted(topic, partition),
+      ...(!this.#environment.hasPeers && { frontCheckpoint: this.#checkpoints }),
       ...(this.#environment.hasPeers && {
         replica: new ReplicaEntries(this.#checkpoints, topic, partition),
         isStartKnown: this.#checkpoints.hasLogStart(topic, partition),
@@ -524,6 +534,31 @@ export class LogDirectory {
       this.distrust(topic, partition);
       this.#logger.warn("partition directory taken back: the metadata knows it again", { path });
     }
+  }
+
+  /** At the start of a single node: those of `lostFolders` that are not `refused` were deleted, or are elsewhere. */
+  settleLost(refused: ReadonlySet<string>): void {
+    for (const folder of this.lostFolders) {
+      const { partition, topic } = parsePartitionDirectory(folder)!;
+      if (refused.has(folder) && !isRebuilt(topic)) this.refuseRemoved(topic, partition);
+      else if (!this.hasPartition(topic, partition)) this.#checkpoints.forget(topic, partition);
+    }
+  }
+
+  /** For a removed partition that continues from tiered storage. Throws DiskFault. */
+  forgetRemoved(topic: string, partition: number): void {
+    this.#checkpoints.forgetNow(topic, partition);
+  }
+
+  /** The partition had records and has no directory. It stays closed until that is back, or the loss is accepted. */
+  refuseRemoved(topic: string, partition: number): LogDamaged {
+    const path = `${this.dir}/${partitionDirectoryName(topic, partition)}`;
+    const failure = this.verdicts.removed(path, this.#checkpoints.of(topic, partition));
+    this.#logger.error("a log is damaged", { topic, partition, reason: failure.message });
+    // Without the clean shutdown marker, a salvage knows that the checkpoints may lag behind the log's end.
+    this.#entries.add({ topic, partition, failure, needsRecovery: this.#runEnd !== "clean" });
+    this.#failed.add(this.#entries.find(topic, partition)!);
+    return failure;
   }
 
   /** Writes the recovery points now: after a truncation, before anything is appended again. */

@@ -56,6 +56,7 @@ export class LogRemoval {
     for (const partition of partitions) {
       const log = this.#entries.findLog(topic, partition);
       log?.withdraw();
+      this.#checkpoints.forget(topic, partition);
       let path: string | null = null;
       try {
         path = this.#putAway(topic, partition, "delete");
@@ -91,8 +92,9 @@ export class LogRemoval {
   }
 
   /** Keeps a directory that the metadata does not know, under a name that nothing opens. */
-  setAside(topic: string, partition: number): void {
+  setAside(topic: string, partition: number, keepsCheckpoints = false): void {
     this.#entries.findLog(topic, partition)?.discard();
+    if (!keepsCheckpoints) this.#checkpoints.forget(topic, partition);
     const path = this.#putAway(topic, partition, "stray");
     if (path === null) return;
     this.#parts.unused.set(path, whyUnused(this.#parts.environment.hasPeers, "stray"));
@@ -105,7 +107,6 @@ export class LogRemoval {
    * new path, or null without one. After a DiskFault the directory is known still, as one without a log.
    */
   #putAway(topic: string, partition: number, kind: "delete" | "stray"): string | null {
-    this.#checkpoints.forget(topic, partition);
     const entry = this.#entries.find(topic, partition);
     if (entry !== null) {
       entry.log = null;

@@ -16,6 +16,7 @@ import type { DirectoryParts } from "./directory_parts.ts";
 import { keepSegments } from "./kept_segments.ts";
 import { markForRecovery } from "./partition_entries.ts";
 import type { PartitionEntries, PartitionEntry } from "./partition_entries.ts";
+import { SALVAGE_NOTE_FILE } from "../log/salvage_note.ts";
 
 const REOPEN_MS = 1_000;
 
@@ -88,6 +89,7 @@ export class LogTruncation {
       () => this.#checkpoints.persistCut(topic, partition, { endOffset, keptOffset, startsAnew: false }),
       () => (damage.broken !== null || failure instanceof LogSalvaged) && this.#keepFrom(entry, endOffset, "damaged"),
       () => (keptOffset === 0 ? removeSegments(disk, dir) : truncateFiles(disk, scanner, dir, endOffset)),
+      () => failure instanceof LogSalvaged && disk.remove(`${dir}/${SALVAGE_NOTE_FILE}`),
       () => removeDamageNote(disk, dir),
     ];
     for (const step of steps) if (this.#entries.find(topic, partition) === entry) await step();

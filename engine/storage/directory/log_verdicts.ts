@@ -8,6 +8,9 @@ import { Log } from "../log/log.ts";
 import type { LogOptions } from "../log/log.ts";
 import { LogDamaged, LogSalvaged } from "../log/verdict.ts";
 import { keepsOrder } from "../log/run_end.ts";
+import type { CheckpointedOffsets } from "../log/directory_checkpoints.ts";
+import type { Damage } from "../log/verdict.ts";
+import { REMOTE_METADATA_TOPIC } from "../../core/model/topic_name.ts";
 
 export interface LogVerdictsOptions {
   readonly disk: Disk;
@@ -18,6 +21,18 @@ export interface LogVerdictsOptions {
   readonly isOrdered: boolean;
   /** See ReplayReport. */
   readonly journalEnds: ReadonlyMap<string, number>;
+}
+
+/** A single node builds this topic again from the tiered store, so its removal loses nothing. */
+export function isRebuilt(topic: string): boolean {
+  return topic === REMOTE_METADATA_TOPIC;
+}
+
+/** Of a partition whose directory is gone. */
+export function removalDamage(offsets: CheckpointedOffsets, journalEnd = 0): Damage {
+  const durableOffset = Math.max(offsets.recoveryPoint, offsets.highWatermark ?? 0, journalEnd);
+  const extent = { endOffset: offsets.logStartOffset, durableOffset, isEndUnknown: durableOffset === 0 };
+  return { kind: "damaged", broken: null, isRemoved: true, ...extent };
 }
 
 /** Opens the logs of one data directory against what that directory knows to have been durable. */
@@ -40,13 +55,13 @@ export class LogVerdicts {
   }
 
   /** Throws LogDamaged, DiskFault. */
-  open(options: LogOptions): Log {
+  open(options: LogOptions, frontOffset: number | null): Log {
     const { dir, disk, logger } = this.#options;
     const { logStartOffset, partition, recoveryPoint, topic } = options;
     const folder = options.dir.slice(dir.length + 1);
     const durableOffset = Math.max(recoveryPoint, this.journalEndOf(folder));
     const isOrdered = keepsOrder(options.runEnd);
-    const known = { startOffset: logStartOffset, durableOffset, isOrdered };
+    const known = { startOffset: logStartOffset, frontOffset, durableOffset, isOrdered };
     const evidence = withDamageNote(disk, options.dir, known);
     const hasNote = evidence !== known;
     if (evidence.salvagedFrom !== undefined && options.environment.hasPeers) {
@@ -64,9 +79,15 @@ export class LogVerdicts {
       probe("recovery finds a damaged log");
       const damaged = error.onNode(this.#options.nodeDirs);
       logger.error("a log is damaged", { topic, partition, reason: damaged.message });
-      this.note(damaged, isOrdered);
+      this.note(damaged, isOrdered, options.runEnd === "clean" && !options.environment.hasPeers);
       throw damaged;
     }
+  }
+
+  /** For a partition directory that is gone. */
+  removed(path: string, offsets: CheckpointedOffsets): LogDamaged {
+    const journalEnd = this.journalEndOf(path.slice(this.#options.dir.length + 1));
+    return new LogDamaged(path, removalDamage(offsets, journalEnd), this.#options.nodeDirs);
   }
 
   /** The partition was truncated or removed, so the journal says nothing about it any more. */
@@ -87,9 +108,9 @@ export class LogVerdicts {
   }
 
   /** Preserves the evidence for the next start, if the disk allows. */
-  note({ damage, dir }: LogDamaged, isOrdered: boolean): void {
+  note({ damage, dir }: LogDamaged, isOrdered: boolean, isEndExact = false): void {
     try {
-      writeDamageNote(this.#options.disk, dir, { ...damage, isOrdered });
+      writeDamageNote(this.#options.disk, dir, { ...damage, isOrdered, isEndExact });
     } catch (error) {
       if (!(error instanceof DiskFault)) throw error; // the damage is the more important error
     }

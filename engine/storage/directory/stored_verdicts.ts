@@ -14,6 +14,8 @@ import type { Evidence } from "../log/verdict.ts";
 import { HeaderScanner } from "../segment/header_scanner.ts";
 import { CLEAN_SHUTDOWN_FILE } from "./clean_shutdown.ts";
 import type { LogVerdicts } from "./log_verdicts.ts";
+import { removalDamage } from "./log_verdicts.ts";
+import { readLostNote } from "./lost_note.ts";
 
 /** Which batches are verified: those that a start reads after a kill, those after a power cut, or all. */
 export type Depth = "kill" | "power cut" | "all";
@@ -26,7 +28,7 @@ export interface StoredLog extends SurveyedLog {
 
 /** The verdicts on the logs of a data directory, for readers that do not open them. Errors: DiskFault. */
 export class StoredVerdicts {
-  readonly checkpoints: Pick<DirectoryCheckpoints, "of" | "cleanedUpTo">;
+  readonly checkpoints: Pick<DirectoryCheckpoints, "of" | "cleanedUpTo" | "frontOf">;
   readonly #disk: Disk;
   readonly #dir: string;
   readonly #scanner = new HeaderScanner();
@@ -56,13 +58,24 @@ export class StoredVerdicts {
     return again?.damage.endOffset === found.damage.endOffset ? again : null;
   }
 
+  /** Null unless the partition had records here, and has no directory. */
+  removalOf(topic: string, partition: number, topicId: string): LogDamaged | null {
+    const [disk, path] = [this.#disk, `${this.#dir}/${partitionDirectoryName(topic, partition)}`];
+    if (disk.exists(path)) return null;
+    const damage = removalDamage(this.checkpoints.of(topic, partition));
+    const isNoted = (): boolean =>
+      readLostNote(disk, this.#dir).some((lost) => lost.topicId === topicId && lost.partition === partition);
+    return damage.durableOffset > 0 || isNoted() ? new LogDamaged(path, damage) : null;
+  }
+
   /** Null: a compaction is replacing its segments. */
   logOf(topic: string, partition: number): StoredLog | null {
     const folder = partitionDirectoryName(topic, partition);
     const [disk, dir] = [this.#disk, `${this.#dir}/${folder}`];
     const { logStartOffset, recoveryPoint } = this.checkpoints.of(topic, partition);
     const durableOffset = Math.max(recoveryPoint, this.#held?.journalEndOf(folder) ?? 0);
-    const known = { startOffset: logStartOffset, durableOffset, isOrdered: this.#isOrdered };
+    const frontOffset = this.checkpoints.frontOf(topic, partition);
+    const known = { startOffset: logStartOffset, frontOffset, durableOffset, isOrdered: this.#isOrdered };
     const evidence = withDamageNote<Evidence>(disk, dir, known);
     const isCompacted = this.checkpoints.cleanedUpTo(topic, partition) !== null;
     const names = segmentNames(disk, dir);

@@ -1,7 +1,8 @@
 import type { Offset } from "../../core/model/offsets.ts";
 import { at, formatCheckpointLines, integer, parseCheckpointLines } from "../segment/checkpoint_lines.ts";
-import { parsed } from "../segment/parsed.ts";
+import { malformed, parsed } from "../segment/parsed.ts";
 import type { Parsed } from "../segment/parsed.ts";
+import { CHECKSUM_TOPIC, checkedLines, withChecksum } from "./checkpoint_checksums.ts";
 
 /** Everything below is synced. Every 60 s and on a clean stop. */
 export const RECOVERY_POINT_FILE = "recovery-point-offset-checkpoint";
@@ -11,6 +12,8 @@ export const LOG_START_FILE = "log-start-offset-checkpoint";
 export const REPLICATION_FILE = "replication-offset-checkpoint";
 /** Of replicas in a cluster: see LogCompaction.purgedBelow. Apache Kafka ignores it. */
 export const PURGED_FILE = "millrace.purged";
+/** Of a single node's logs with several segments: the offset from which they have one. Apache Kafka ignores it. */
+export const FRONTS_FILE = "millrace.fronts";
 /** First dirty offset of each compacted log. */
 export const CLEANER_FILE = "cleaner-offset-checkpoint";
 
@@ -21,7 +24,7 @@ export const OFFSET_CHECKPOINT_FILES: readonly string[] = [
   CLEANER_FILE,
 ];
 
-/** A change formats this many lines again. */
+/** A change formats this many lines again, and they share a checksum. */
 const PAGE_LINES = 256;
 
 interface TopicLines {
@@ -42,6 +45,11 @@ export class OffsetCheckpoint {
   readonly #offsets: Offset[] = [];
   /** Null: it has changed since it was formatted. */
   readonly #pages: (Uint8Array | null)[] = [];
+  readonly #pageLines: number;
+
+  constructor(pageLines = PAGE_LINES) {
+    this.#pageLines = pageLines;
+  }
 
   get size(): number {
     return this.#offsets.length;
@@ -67,8 +75,8 @@ export class OffsetCheckpoint {
     if (topic === undefined || line === undefined) return;
     const last = [this.#topics.pop()!, this.#partitions.pop()!, this.#offsets.pop()!] as const;
     if (line < this.size) this.#put(line, ...last);
-    this.#pages[Math.floor(this.size / PAGE_LINES)] = null;
-    this.#pages.length = Math.ceil(this.size / PAGE_LINES);
+    this.#pages[Math.floor(this.size / this.#pageLines)] = null;
+    this.#pages.length = Math.ceil(this.size / this.#pageLines);
     topic.lines[partition] = undefined;
     if (--topic.count === 0) this.#byName.delete(name);
   }
@@ -78,7 +86,7 @@ export class OffsetCheckpoint {
     this.#topics[line] = topic;
     this.#partitions[line] = partition;
     this.#offsets[line] = offset;
-    this.#pages[Math.floor(line / PAGE_LINES)] = null;
+    this.#pages[Math.floor(line / this.#pageLines)] = null;
   }
 
   /** Formats the pages that have changed, one for each step. The content may change between two steps. */
@@ -89,18 +97,18 @@ export class OffsetCheckpoint {
     }
   }
 
-  /** All lines, `topic partition offset` each. */
+  /** All lines, `topic partition offset` each, with their checksums. */
   pages(): Uint8Array[] {
     return this.#pages.map((bytes, page) => bytes ?? this.#format(page));
   }
 
   #format(page: number): Uint8Array {
-    const end = Math.min(this.size, (page + 1) * PAGE_LINES);
+    const end = Math.min(this.size, (page + 1) * this.#pageLines);
     let text = "";
-    for (let line = page * PAGE_LINES; line < end; line++) {
+    for (let line = page * this.#pageLines; line < end; line++) {
       text += `${this.#topics[line]!.name} ${this.#partitions[line]} ${this.#offsets[line]}\n`;
     }
-    return (this.#pages[page] = Buffer.from(text));
+    return (this.#pages[page] = withChecksum(text));
   }
 
   /** Those for which `test` holds. */
@@ -129,9 +137,24 @@ export interface CheckpointEntry {
 }
 
 /** A partition named twice keeps its last offset, as in Kafka. */
-export function parseOffsetCheckpoint(bytes: Uint8Array): Parsed<OffsetCheckpoint> {
-  const plain = parsePlainly(bytes);
-  return plain === null ? parseWithReasons(bytes) : parsed(plain);
+export function parseOffsetCheckpoint(bytes: Uint8Array, pageLines?: number): Parsed<OffsetCheckpoint> {
+  const corrupt = checkedLines(bytes).find(({ isIntact }) => !isIntact);
+  if (corrupt !== undefined) return malformed("these lines do not match their checksum", corrupt.start, corrupt.end);
+  const plain = parsePlainly(bytes, pageLines);
+  return plain === null ? parseWithReasons(bytes, pageLines) : parsed(plain);
+}
+
+/** The entries of a damaged file that a checksum vouches for. The others get `doubtedOffset`, or are left out. */
+export function intactEntries(bytes: Uint8Array, pageLines?: number, doubtedOffset?: Offset): OffsetCheckpoint {
+  const checkpoint = new OffsetCheckpoint(pageLines);
+  for (const { end, isIntact, start } of checkedLines(bytes)) {
+    for (const text of new TextDecoder("latin1").decode(bytes.subarray(start, end)).split("\n")) {
+      const line = PLAIN_LINE.exec(text);
+      const offset = isIntact ? (Number(line?.[3]) as Offset) : doubtedOffset;
+      if (line !== null && offset !== undefined) checkpoint.set(line[1]!, Number(line[2]), offset);
+    }
+  }
+  return checkpoint;
 }
 
 const PLAIN_LINE = /^(\S+) (\d{1,15}) (\d{1,15})$/;
@@ -140,33 +163,34 @@ const PLAIN_LINE = /^(\S+) (\d{1,15}) (\d{1,15})$/;
  * A file as it is written here and by Kafka, line by line without notes on where each stands: that takes most
  * of a start with a hundred thousand lines. Null: it is not such a file, or a damaged one.
  */
-function parsePlainly(bytes: Uint8Array): OffsetCheckpoint | null {
+function parsePlainly(bytes: Uint8Array, pageLines?: number): OffsetCheckpoint | null {
   const lines = new TextDecoder("latin1").decode(bytes).split("\n");
   const count = lines.length - 3; // version and count before them, nothing behind the last newline
   if (count < 0 || lines[0] !== "0" || lines[1] !== String(count) || lines.at(-1) !== "") return null;
-  const checkpoint = new OffsetCheckpoint();
+  const checkpoint = new OffsetCheckpoint(pageLines);
   for (let index = 2; index < count + 2; index++) {
     const line = PLAIN_LINE.exec(lines[index]!);
     if (line === null) return null;
-    checkpoint.set(line[1]!, Number(line[2]), Number(line[3]) as Offset);
+    if (line[1] !== CHECKSUM_TOPIC) checkpoint.set(line[1]!, Number(line[2]), Number(line[3]) as Offset);
   }
   return checkpoint;
 }
 
-function parseWithReasons(bytes: Uint8Array): Parsed<OffsetCheckpoint> {
+function parseWithReasons(bytes: Uint8Array, pageLines?: number): Parsed<OffsetCheckpoint> {
   const lines = parseCheckpointLines(bytes, 3);
   if (!lines.ok) return lines;
-  const checkpoint = new OffsetCheckpoint();
+  const checkpoint = new OffsetCheckpoint(pageLines);
   for (const line of lines.value) {
     const partition = integer(line.fields[1]);
     const offset = integer(line.fields[2]);
     if (partition === null || partition < 0) return at(line, "not a partition number");
     if (offset === null || offset < 0) return at(line, "not an offset");
-    checkpoint.set(line.fields[0]!, partition, offset as Offset);
+    if (line.fields[0] !== CHECKSUM_TOPIC) checkpoint.set(line.fields[0]!, partition, offset as Offset);
   }
   return parsed(checkpoint);
 }
 
 export function formatOffsetCheckpoint(checkpoint: OffsetCheckpoint): Uint8Array {
-  return Buffer.concat([formatCheckpointLines([], checkpoint.size), ...checkpoint.pages()]);
+  const pages = checkpoint.pages();
+  return Buffer.concat([formatCheckpointLines([], checkpoint.size + pages.length), ...pages]);
 }

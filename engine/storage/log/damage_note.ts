@@ -10,9 +10,11 @@ export const DAMAGE_NOTE_FILE = "millrace.damage";
 export interface DamageNote extends Omit<Evidence, "startOffset"> {
   /** The log was salvaged, and has no records at this offset where another replica may have some. */
   readonly salvagedFrom?: number | undefined;
+  /** A single node found the damage after a clean shutdown, so the log had no records beyond `durableOffset`. */
+  readonly isEndExact?: boolean;
 }
 
-const LINE = /^durable=(\d+) ordered=(true|false) endUnknown=(true|false)(?: salvagedFrom=(\d+))?\n$/;
+const LINE = /^durable=(\d+) ordered=(true|false) endUnknown=(true|false)(?: salvagedFrom=(\d+))?( endExact)?\n$/;
 
 /** Returns `evidence` itself if the directory has no note. Throws DiskFault. */
 export function withDamageNote<Known extends DamageNote>(disk: Disk, dir: string, evidence: Known): Known & DamageNote {
@@ -20,12 +22,14 @@ export function withDamageNote<Known extends DamageNote>(disk: Disk, dir: string
   const bytes = disk.exists(path) ? disk.readAll(path) : null;
   if (bytes === null) return evidence;
   // An unreadable note still proves that something was wrong.
-  const [, durable = "0", ordered, endUnknown = "true", salvagedFrom] = LINE.exec(Buffer.from(bytes).toString()) ?? [];
+  const [, durable = "0", ordered, endUnknown = "true", salvagedFrom, endExact] =
+    LINE.exec(Buffer.from(bytes).toString()) ?? [];
   return {
     ...evidence,
     durableOffset: Math.max(evidence.durableOffset, Number(durable)),
     isOrdered: evidence.isOrdered || ordered === "true",
     isEndUnknown: evidence.isEndUnknown === true || endUnknown === "true",
+    ...(endExact !== undefined && { isEndExact: true }),
     ...(salvagedFrom !== undefined && {
       salvagedFrom: Math.min(Number(salvagedFrom), evidence.salvagedFrom ?? Infinity),
     }),
@@ -41,7 +45,8 @@ export function writeDamageNote(disk: Disk, dir: string, note: DamageNote): void
 export function replaceDamageNote(disk: Disk, dir: string, note: DamageNote): void {
   const { durableOffset, isEndUnknown = false, isOrdered, salvagedFrom } = note;
   const salvaged = salvagedFrom === undefined ? "" : ` salvagedFrom=${salvagedFrom}`;
-  const line = `durable=${durableOffset} ordered=${isOrdered} endUnknown=${isEndUnknown}${salvaged}\n`;
+  const exact = note.isEndExact === true ? " endExact" : "";
+  const line = `durable=${durableOffset} ordered=${isOrdered} endUnknown=${isEndUnknown}${salvaged}${exact}\n`;
   disk.replaceFile(`${dir}/${DAMAGE_NOTE_FILE}`, Buffer.from(line));
 }
 

@@ -9,14 +9,17 @@ import type { Problem } from "../../core/model/problem.ts";
 import type { CheckpointEntry } from "./checkpoint_file.ts";
 import {
   CLEANER_FILE,
+  FRONTS_FILE,
   LOG_START_FILE,
   OffsetCheckpoint,
   PURGED_FILE,
   RECOVERY_POINT_FILE,
   REPLICATION_FILE,
   formatOffsetCheckpoint,
+  intactEntries,
   parseOffsetCheckpoint,
 } from "./checkpoint_file.ts";
+import { hasChecksums } from "./checkpoint_checksums.ts";
 import { overwriteSector } from "./overwrite_sector.ts";
 
 /** What the checkpoint files said of one partition at start. */
@@ -37,8 +40,8 @@ export interface Cut {
 }
 
 /**
- * The checkpoint files of a data directory. A file that is missing or damaged counts as empty,
- * which costs a longer scan and nothing else; damage is reported.
+ * The checkpoint files of a data directory. An entry that is damaged counts as missing, so that it
+ * deletes nothing; damage is reported.
  *
  * Partitions whose log was not opened in this run keep what was read. Owner: LogDirectory.
  */
@@ -52,6 +55,7 @@ export class DirectoryCheckpoints {
   readonly #highWatermarks: CheckpointFile;
   readonly #cleaned: CheckpointFile;
   readonly #purged: CheckpointFile;
+  readonly #fronts: CheckpointFile;
   /** The cleaner's file was there and readable: a log that it does not name was never compacted. */
   readonly #knowsCleaned: boolean;
   /** Counts lines and partitions forgotten; of the first `#settled` of them the files know, too. */
@@ -61,18 +65,66 @@ export class DirectoryCheckpoints {
   #settled = 0;
 
   /** Without a clock, a file is formatted in one go. */
-  constructor(disk: Disk, dir: string, logger: Logger, clock: Clock | null = null) {
+  constructor(disk: Disk, dir: string, logger: Logger, clock: Clock | null = null, hasPeers = false) {
     this.#clock = clock;
     this.#disk = disk;
     this.#dir = dir;
     this.#logger = logger;
     this.#recoveryPoints = this.#open(RECOVERY_POINT_FILE);
-    this.#logStarts = this.#open(LOG_START_FILE);
+    // `overwriteLogStarts` needs an entry and its checksum in one sector.
+    this.#logStarts = this.#open(LOG_START_FILE, hasPeers ? undefined : 1);
     this.#highWatermarks = this.#open(REPLICATION_FILE);
-    this.#cleaned = this.#open(CLEANER_FILE);
+    // The entry also says that the log may have gaps.
+    this.#cleaned = this.#open(CLEANER_FILE, undefined, 0 as Offset);
     this.#knowsCleaned = !this.#cleaned.isStale;
     this.#purged = this.#open(PURGED_FILE);
     this.#purged.isStale &&= this.#purged.mayExist; // a single node never has it
+    // Kafka, an earlier release and a cluster member delete segments without updating this file.
+    const isOutdated = hasPeers || this.#recoveryPoints.isForeign || this.#highWatermarks.isForeign;
+    this.#fronts = isOutdated ? emptyFile(`${dir}/${FRONTS_FILE}`) : this.#open(FRONTS_FILE);
+    this.#fronts.isStale &&= this.#fronts.mayExist;
+    for (const file of this.#files()) file.isStale ||= file.isForeign && file.content.size > 0;
+  }
+
+  /** For the owner, before it writes any file. Throws DiskFault. */
+  removeOutdatedFronts(): void {
+    const { mayExist, path } = this.#fronts;
+    if (!mayExist && this.#disk.exists(path)) this.#removeFronts();
+  }
+
+  #removeFronts(): void {
+    if (this.#disk.remove(this.#fronts.path)) this.#disk.syncDirectory(this.#dir);
+  }
+
+  /** The log had segments from this offset on, and has deleted none of them. Null: not known. */
+  frontOf(topic: string, partition: number): Offset | null {
+    return this.#fronts.content.get(topic, partition) ?? null;
+  }
+
+  /** It never lowers an entry, which is ahead of the segments while they are being deleted. */
+  raiseFront(topic: string, partition: number, offset: Offset): void {
+    if (offset > (this.frontOf(topic, partition) ?? -1)) put(this.#fronts, topic, partition, offset);
+  }
+
+  /** No earlier entry is on the device when this resolves, even if the disk is full. Rejects with the DiskFault. */
+  async persistFronts(): Promise<void> {
+    try {
+      await this.#persist(this.#fronts);
+    } catch (error) {
+      if (!(error instanceof DiskFault) || this.#disk.fault !== null) throw error;
+      this.#removeFronts();
+    }
+  }
+
+  /** For a log that starts anew. The next write restores the other entries. Throws DiskFault. */
+  dropFront(topic: string, partition: number): void {
+    if (this.frontOf(topic, partition) === null) return;
+    put(this.#fronts, topic, partition, null);
+    this.#removeFronts();
+  }
+
+  writeFronts(): Promise<void> {
+    return this.#writeLater(this.#fronts);
   }
 
   of(topic: string, partition: number): CheckpointedOffsets {
@@ -162,6 +214,13 @@ export class DirectoryCheckpoints {
     this.#forgottenAt.set(topic, ++this.#forgotten);
   }
 
+  /** `forget`, durably, while no write is under way. Throws DiskFault. */
+  forgetNow(topic: string, partition: number): void {
+    const naming = this.#files().filter(({ content }) => content.get(topic, partition) !== undefined);
+    this.forget(topic, partition);
+    for (const { content, path } of naming) this.#disk.replaceFile(path, formatOffsetCheckpoint(content));
+  }
+
   /**
    * Of a log that is about to end at `endOffset`, and maybe to start elsewhere, the files say no more than
    * that when this resolves: what they said of records that go would be taken for true of those that follow.
@@ -180,6 +239,7 @@ export class DirectoryCheckpoints {
       await this.persistCleaned();
     }
     if (!startsAnew) return;
+    this.dropFront(topic, partition);
     put(this.#logStarts, topic, partition, null);
     await this.#persist(this.#logStarts);
   }
@@ -293,20 +353,18 @@ export class DirectoryCheckpoints {
   }
 
   #files(): readonly CheckpointFile[] {
-    return [this.#recoveryPoints, this.#logStarts, this.#highWatermarks, this.#cleaned, this.#purged];
+    return [this.#recoveryPoints, this.#logStarts, this.#highWatermarks, this.#cleaned, this.#purged, this.#fronts];
   }
 
-  #open(name: string): CheckpointFile {
+  #open(name: string, pageLines?: number, doubtedOffset?: Offset): CheckpointFile {
     const path = `${this.#dir}/${name}`;
     const bytes = this.#disk.readAll(path);
-    const content = new OffsetCheckpoint();
-    const mayExist = bytes !== null;
-    const empty = { path, content, mayExist, isStale: true, stored: null, writing: null, failure: null };
-    if (bytes === null) return empty;
-    const parsed = parseOffsetCheckpoint(bytes);
-    if (parsed.ok) return { ...empty, content: parsed.value, isStale: false };
+    if (bytes === null) return emptyFile(path, pageLines);
+    const found = { ...emptyFile(path), mayExist: true };
+    const parsed = parseOffsetCheckpoint(bytes, pageLines);
+    if (parsed.ok) return { ...found, content: parsed.value, isForeign: !hasChecksums(bytes), isStale: false };
     this.#logger.warn("checkpoint file is damaged and ignored", { path, reason: parsed.reason });
-    return empty;
+    return { ...found, content: intactEntries(bytes, pageLines, doubtedOffset) };
   }
 
   /** One write at a time per file: what changes meanwhile is left to the next tick. */
@@ -356,6 +414,8 @@ export class DirectoryCheckpoints {
 interface CheckpointFile {
   readonly path: string;
   readonly content: OffsetCheckpoint;
+  /** As it was read, it had no checksum, so Kafka or an earlier release wrote it. */
+  readonly isForeign: boolean;
   mayExist: boolean;
   /** The file does not say what `content` says. */
   isStale: boolean;
@@ -364,6 +424,11 @@ interface CheckpointFile {
   writing: Promise<void> | null;
   /** Why the last write did not succeed. */
   failure: DiskFault | null;
+}
+
+function emptyFile(path: string, pageLines?: number): CheckpointFile {
+  const state = { isForeign: false, mayExist: false, isStale: true, stored: null, writing: null, failure: null };
+  return { path, content: new OffsetCheckpoint(pageLines), ...state };
 }
 
 function put(file: CheckpointFile, topic: string, partition: number, offset: Offset | null): void {

@@ -1,7 +1,13 @@
 import type { Clock } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
 import { FileMemo } from "../../io/file_memo.ts";
-import { CLEANER_FILE, LOG_START_FILE, OffsetCheckpoint, parseOffsetCheckpoint } from "./checkpoint_file.ts";
+import {
+  CLEANER_FILE,
+  LOG_START_FILE,
+  OffsetCheckpoint,
+  intactEntries,
+  parseOffsetCheckpoint,
+} from "./checkpoint_file.ts";
 import { readUntorn } from "./overwrite_sector.ts";
 
 /** The checkpoints that a read of another process's log needs. */
@@ -19,9 +25,10 @@ function memoOf(disk: Disk, clock: Clock | null, path: string): FileMemo<OffsetC
   return new FileMemo({ disk, clock, paths: () => [path], load: () => readForeignCheckpoint(disk, path) });
 }
 
-/** A missing or damaged file counts as empty, as it does at startup. Throws DiskFault. */
+/** Damaged entries count as missing, as they do at startup. Throws DiskFault. */
 export function readForeignCheckpoint(disk: Disk, path: string): OffsetCheckpoint {
   const bytes = readUntorn(disk, path);
-  const parsed = bytes && parseOffsetCheckpoint(bytes);
-  return parsed?.ok === true ? parsed.value : new OffsetCheckpoint();
+  if (bytes === null) return new OffsetCheckpoint();
+  const parsed = parseOffsetCheckpoint(bytes);
+  return parsed.ok ? parsed.value : intactEntries(bytes);
 }

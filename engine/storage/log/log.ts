@@ -24,7 +24,7 @@ import { LogRetention } from "./log_retention.ts";
 import type { LogPreview } from "./log_survey.ts";
 import { LogTiering } from "./log_tiering.ts";
 import { LogUpkeep } from "./log_upkeep.ts";
-import type { ReplicaCheckpoints } from "./log_parts.ts";
+import type { FrontCheckpoint, ReplicaCheckpoints } from "./log_parts.ts";
 import type { LogPolicy } from "./log_policy.ts";
 import type { ProducerState } from "../producers/producer_state.ts";
 import { OUT_OF_RANGE } from "../segment/read_plan.ts";
@@ -69,6 +69,8 @@ export interface LogOptions {
   readonly compactedBelow?: number;
   /** Absent: nobody else has a replica, so no gap is taken for a loss. */
   readonly replica?: ReplicaCheckpoints;
+  /** Of a single node. */
+  readonly frontCheckpoint?: FrontCheckpoint;
   /** `logStartOffset` holds even if the first segment begins later: see LogFront. */
   readonly isStartKnown?: boolean;
   /** See LogCompaction. Absent: 0. */

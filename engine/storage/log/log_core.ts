@@ -3,7 +3,7 @@ import type { Offset } from "../../core/model/offsets.ts";
 import type { Soon } from "../../io/disk.ts";
 import type { ProducerSnapshots } from "../producers/producer_snapshots.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
-import type { LogParts, LogState, ReplicaCheckpoints } from "./log_parts.ts";
+import type { FrontCheckpoint, LogParts, LogState, ReplicaCheckpoints } from "./log_parts.ts";
 import type { LogPolicy } from "./log_policy.ts";
 import { LogSegments } from "./log_segments.ts";
 import type { RecoveredLog } from "./recovery.ts";
@@ -20,6 +20,7 @@ interface CoreOptions {
   readonly runEnd: RunEnd;
   readonly recoveryPoint: Offset;
   readonly replica?: ReplicaCheckpoints;
+  readonly frontCheckpoint?: FrontCheckpoint;
   readonly isScannedWhole?: boolean;
 }
 
@@ -36,6 +37,7 @@ export class LogCore implements LogParts {
   readonly policy: LogPolicy;
   readonly isScannedWhole: boolean;
   readonly replica: ReplicaCheckpoints | null;
+  readonly frontCheckpoint: FrontCheckpoint | null;
   changes: number;
   tidyChanges = 0;
   logStartOffset: Offset;
@@ -58,6 +60,7 @@ export class LogCore implements LogParts {
     this.policy = options.policy;
     this.isScannedWhole = options.isScannedWhole === true;
     this.replica = options.replica ?? null;
+    this.frontCheckpoint = options.frontCheckpoint ?? null;
     this.changes = scannedLogs.length > 0 ? 1 : 0;
     this.logStartOffset = logStartOffset;
     this.#state = {

@@ -35,6 +35,7 @@ export interface LogParts {
   /** See LogOptions. */
   readonly isScannedWhole: boolean;
   readonly replica: ReplicaCheckpoints | null;
+  readonly frontCheckpoint: FrontCheckpoint | null;
   /** Counts appends, rolls and every other change that leaves a shutdown something to write. */
   changes: number;
   /** `changes` when the files were last as a clean shutdown leaves them. */
@@ -50,6 +51,12 @@ export interface ReplicaCheckpoints {
   persistRecoveryPoint(offset: Offset): Promise<void>;
   persistLogStart(offset: Offset): Promise<void>;
   persistPurgedBelow(offset: Offset): Promise<void>;
+}
+
+/** The checkpoint by which a single node tells the segments that it has deleted from lost ones. */
+export interface FrontCheckpoint {
+  raiseFront(topic: string, partition: number, offset: Offset): void;
+  persistFronts(): Promise<void>;
 }
 
 export interface LogState extends FrontedLog {

@@ -8,6 +8,7 @@ import type { LogFront } from "./log_front.ts";
 import type { LogParts } from "./log_parts.ts";
 import type { LogTiering } from "./log_tiering.ts";
 import { noteSkippedFront } from "./skipped_front.ts";
+import { countAged } from "./segment_age.ts";
 
 interface Others {
   readonly tiering: LogTiering;
@@ -19,6 +20,7 @@ export class LogRetention {
   readonly #parts: LogParts;
   readonly #others: Others;
   #expiredBelow = 0;
+  #askedBelow = 0;
   /** Of an idle log: nothing expires between these two times. A clock that is set back can expire segments too. */
   #checkedMs = 0;
   #outlookMs = 0;
@@ -35,7 +37,13 @@ export class LogRetention {
 
   /** False: `enforce` has found nothing to delete by this time, and the log has been idle since. */
   mayBeDue(nowMs: TimestampMs): boolean {
-    return nowMs >= this.#outlookMs || nowMs < this.#checkedMs;
+    const clockMs = nowMs + this.#parts.environment.expiry.heldBackMs();
+    return clockMs >= this.#outlookMs || clockMs < this.#checkedMs;
+  }
+
+  /** A program has asked for retention now, so old records that it has just written are not held back. */
+  releaseCopies(): void {
+    this.#askedBelow = this.#parts.log.logEndOffset;
   }
 
   forgetOutlook(): void {
@@ -59,8 +67,8 @@ export class LogRetention {
   }
 
   /**
-   * Returns the number of segments that were due, of which it deletes at most `countMax`. The start of a replica moves
-   * past all of them, so that a caller can checkpoint the starts of many logs at once before it deletes any.
+   * Returns the number of segments that were due, of which it deletes at most `countMax`. The start of a replica, or
+   * the front of a single node's log, moves past all of them, so that one checkpoint can cover many logs.
    */
   enforce(nowMs: TimestampMs, highWatermark: Offset, countMax = Infinity): Soon<number> {
     if (this.running !== null) return 0;
@@ -68,24 +76,14 @@ export class LogRetention {
   }
 
   *#deleteExpired(nowMs: TimestampMs, highWatermark: Offset, countMax: number): Steps<number> {
-    const { log, segments } = this.#parts;
+    const { frontCheckpoint, log, segments } = this.#parts;
     if (!log.isOpen || segments.active === null) return 0;
     if (segments.isSwapping) {
       segments.resumeSwap().catch(ignore);
       return 0;
     }
     const wasOffloaded = isOffloaded(log.config);
-    const { count: expired, nextMs } = yield* segments.countExpired(() => {
-      const { config, logEndOffset, logStartOffset } = log;
-      // Missing records may be newer than the segment after them, and the other replicas would follow this start.
-      const limits = this.#others.front.missingBelow === null ? config : { ...config, retentionMs: -1 };
-      return { config: withLocalRetention(limits), logEndOffset, logStartOffset, highWatermark, nowMs };
-    });
-    if (expired === 0 && log.isIdle) {
-      this.#checkedMs = nowMs;
-      this.#outlookMs = nextMs;
-      log.closeIdleFiles();
-    }
+    const expired = yield* this.#countExpired(nowMs, highWatermark);
     if (expired === 0 || !log.isOpen) return 0;
     const due = isOffloaded(log.config) ? yield* this.#countCopied(expired) : expired;
     if (due === 0 || !log.isOpen || wasOffloaded !== isOffloaded(log.config)) return 0;
@@ -94,7 +92,9 @@ export class LogRetention {
     if ((movesFirst ? due : count) === segments.all.length) yield* waitFor(this.#parts.rollAtEnd());
     if ((movesFirst ? due : count) > segments.sealed.length || !log.isOpen) return 0;
     if (movesFirst) this.#expireBelow(segments.all[due]!.baseOffset);
+    frontCheckpoint?.raiseFront(log.topic, log.partition, segments.all[due]?.baseOffset ?? log.logEndOffset);
     if (count === 0) return due;
+    if (frontCheckpoint !== null) yield* waitFor(frontCheckpoint.persistFronts());
     if (movesFirst) yield* waitFor(this.#persistStart());
     else if (!wasOffloaded) yield* this.#noteSkipped(count);
     if (!log.isOpen) return 0;
@@ -104,6 +104,45 @@ export class LogRetention {
       if (!wasOffloaded || !isOffloaded(log.config)) this.#parts.moveStart(segments.all[0]!.baseOffset);
     });
     return due;
+  }
+
+  /** As of the moment when the steps end. */
+  *#countExpired(nowMs: TimestampMs, highWatermark: Offset): Steps<number> {
+    const { environment, log, segments } = this.#parts;
+    const { expiry } = environment;
+    const countAt = (atMs: number, isTimed = true) =>
+      segments.countExpired(() => {
+        const { logEndOffset, logStartOffset } = log;
+        // Missing records may be newer than the segment after them, and the other replicas would follow this start.
+        const isWhole = this.#others.front.missingBelow === null;
+        const limits = withLocalRetention(isWhole ? log.config : { ...log.config, retentionMs: -1 });
+        const bounds = { logEndOffset, logStartOffset, highWatermark, nowMs: atMs as TimestampMs };
+        return { ...bounds, config: isTimed ? limits : { ...limits, retentionMs: -1 } };
+      });
+    const clockMs = nowMs + expiry.heldBackMs();
+    const { count: byClock, nextMs } = yield* countAt(clockMs);
+    if (byClock === 0) {
+      expiry.hold.noteLog(log, false);
+      if (!log.isIdle) return 0;
+      this.#checkedMs = clockMs;
+      this.#outlookMs = nextMs;
+      log.closeIdleFiles();
+      return 0;
+    }
+    const [{ all }, { config, logEndOffset }] = [segments, log];
+    const { count: untimed } = yield* countAt(clockMs, false);
+    const aged = yield* countAged(log, environment, all.slice(untimed, byClock), {
+      nowMs: clockMs,
+      holdsCopies: log.logEndOffset > this.#askedBelow,
+    });
+    // The store keeps the records of a local segment.
+    const isClockBelieved = isOffloaded(log.config) || expiry.hold.hasOutlasted(log.config.retentionMs);
+    const believedMs = isClockBelieved ? clockMs : nowMs;
+    // The active segment may have got records meanwhile.
+    const isSame = believedMs === clockMs && segments.all === all && log.config === config;
+    const count = isSame && log.logEndOffset === logEndOffset ? byClock : (yield* countAt(believedMs)).count;
+    expiry.hold.noteLog(log, aged.isHeld || (believedMs < clockMs && count < byClock));
+    return Math.min(count, untimed + aged.count);
   }
 
   /** For the oldest `count` segments. */

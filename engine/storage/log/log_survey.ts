@@ -104,6 +104,10 @@ export function* missingParts(log: SurveyedLog, evidence: Evidence): Generator<S
   // A power cut can keep the removal of a segment and lose that of its index.
   const orphans = new Set(isOrdered ? log.orphans : []);
   const bases = [...log.bases, ...orphans].sort((one, other) => one - other);
+  const front = Math.max(evidence.frontOffset ?? Infinity, startOffset) as Offset;
+  if (front < Math.min(bases[0] ?? 0, durableOffset)) {
+    yield { baseOffset: front, position: 0, endOffset: front, reason: "the file is missing" };
+  }
   for (const [index, baseOffset] of bases.entries()) {
     const nextBase = bases[index + 1];
     const upTo = (orphans.has(baseOffset) ? nextBase : null) ?? Math.min(nextBase ?? Infinity, durableOffset);

@@ -13,6 +13,8 @@ export interface RemoteStart {
   readonly epochs: readonly EpochEntry[];
   /** A producer snapshot at the local start; null: there is none. */
   readonly producers: Uint8Array | null;
+  /** An empty batch from the local start on, for offsets whose records are lost. */
+  readonly filler?: Uint8Array;
 }
 
 /**
@@ -20,11 +22,11 @@ export interface RemoteStart {
  * whose recovery drops the epochs and the snapshot. Rejects with a DiskFault.
  */
 export async function writeRemoteStart(disk: Disk, dir: string, topicId: Uuid, start: RemoteStart): Promise<void> {
-  const { epochs, localStartOffset, producers } = start;
+  const { epochs, filler = new Uint8Array(0), localStartOffset, producers } = start;
   await disk.makeDirectorySoon(dir);
   await disk.replaceFileLater(`${dir}/${PARTITION_METADATA_FILE}`, formatPartitionMetadata({ topicId }));
   await disk.syncDirectoryLater(dir.slice(0, dir.lastIndexOf("/")));
   await disk.replaceFileLater(`${dir}/${EPOCH_CHECKPOINT_FILE}`, formatEpochCheckpoint(epochs));
   if (producers !== null) await disk.replaceFileLater(segmentPath(dir, localStartOffset, SNAPSHOT_SUFFIX), producers);
-  await disk.replaceFileLater(segmentPath(dir, localStartOffset, LOG_SUFFIX), new Uint8Array(0));
+  await disk.replaceFileLater(segmentPath(dir, localStartOffset, LOG_SUFFIX), filler);
 }

@@ -27,6 +27,8 @@ export interface ScannedLog {
 export interface Evidence {
   /** Records below this offset were deleted, or a snapshot has them. */
   readonly startOffset: number;
+  /** The log had segments from this offset on, and has deleted none of them. */
+  readonly frontOffset?: number | null;
   /** Records below this offset were fsynced. */
   readonly durableOffset: number;
   /** No power cut followed the last write, so the files have every write that preceded one that they have. */

@@ -54,6 +54,7 @@ export class Destination {
   readonly ends = new checkpoint.OffsetCheckpoint();
   readonly starts = new checkpoint.OffsetCheckpoint();
   readonly cleaned = new checkpoint.OffsetCheckpoint();
+  readonly fronts = new checkpoint.OffsetCheckpoint();
   readonly #lock: DiskLock;
 
   constructor({ clock, codecs, random }: Tools, { dir, disk }: DirectoryPlace) {
@@ -78,6 +79,7 @@ export class Destination {
     write(checkpoint.RECOVERY_POINT_FILE, this.ends);
     write(checkpoint.LOG_START_FILE, this.starts);
     write(checkpoint.CLEANER_FILE, this.cleaned);
+    if (this.fronts.size > 0) write(checkpoint.FRONTS_FILE, this.fronts);
   }
 
   finish(): void {

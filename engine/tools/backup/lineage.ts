@@ -5,11 +5,12 @@
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import { NO_STAMP, endOf, relate, spansOf } from "../../cluster/raft/history/history.ts";
 import type { History } from "../../cluster/raft/history/history.ts";
-import { brokersOf, endOfLog, nameOf, partitionLogsOf } from "./manifest.ts";
-import type { Manifest } from "./manifest.ts";
+import { brokersOf, endOfLog, logStartOf, nameOf, partitionLogsOf } from "./manifest.ts";
+import type { Manifest, SavedLog } from "./manifest.ts";
 import type { RestoredFrom } from "./restored_from.ts";
 import { batchesOf } from "./saved_batches.ts";
 import type { Tools } from "./tools.ts";
+import type { GivenUp } from "../../storage/log/salvage_note.ts";
 
 /** Whether the logs were founded separately. A restored log has lost its beginning, and so is nobody's stranger. */
 export function areStrangers(one: History, other: History): boolean {
@@ -42,8 +43,52 @@ export function continues({ image, manifest: later, restoredFrom }: BackedUpNode
     extendsHistory(later.metadata.history, earlier.metadata.history) &&
     (earlier.znodes === undefined || earlier.znodes.treeId === later.znodes?.treeId) &&
     extendsHistory(later.znodes?.history, earlier.znodes?.history) &&
-    reachesAllEnds(later, image, earlier)
+    reachesAllEnds(later, image, earlier) &&
+    !hasAnyOf(earlier, givenUpIn(later))
   );
+}
+
+/** Offsets of a partition whose records a backup lacks. `to` is excluded. */
+export interface Lack extends GivenUp {
+  readonly log: SavedLog;
+}
+
+function givenUpIn(manifest: Manifest): Lack[] {
+  return partitionLogsOf(manifest).flatMap((log) => (log.givenUp ?? []).map((range) => ({ ...range, log })));
+}
+
+/** Whether the backup's own segments have records that another one lacks. */
+export function hasAnyOf(manifest: Manifest, lacks: readonly Lack[]): boolean {
+  if (lacks.length === 0) return false;
+  const logs = new Map(partitionLogsOf(manifest).map((log) => [`${log.topicId} ${log.partition}`, log]));
+  return lacks.some(({ from, log: { partition, topicId }, to }) => {
+    const log = logs.get(`${topicId} ${partition}`);
+    if (log === undefined) return false;
+    const [first, end] = [Math.max(from, log.startOffset), Math.min(to, endOfLog(log))];
+    return first < end && !(log.givenUp ?? []).some((own) => own.from <= first && own.to >= end);
+  });
+}
+
+/** The offsets for which the backup relies on the tiered store. */
+export function remotePartsOf(manifest: Manifest): Lack[] {
+  return partitionLogsOf(manifest).flatMap((log) =>
+    log.remote === undefined ? [] : { from: log.remote.logStartOffset, to: log.remote.localStartOffset, log },
+  );
+}
+
+/** One line for each thing that the backup lacks, although the node had it. */
+export function omissionsOf(manifest: Manifest): string[] {
+  const text = ({ from, log, to }: Lack): string => `offsets ${from} to ${to - 1} of ${nameOf(log)}`;
+  const overtaken = partitionLogsOf(manifest).flatMap((log) =>
+    log.lostFrom === undefined ? [] : { from: log.lostFrom, to: logStartOf(log), log },
+  );
+  const givenUp = givenUpIn(manifest).filter(({ log, to }) => to > logStartOf(log));
+  return [
+    ...givenUp.map((lack) => `${text(lack)}, whose loss was accepted`),
+    ...overtaken.map((lack) => `${text(lack)}, which were deleted during the backup`),
+    ...(manifest.deletedTopics ?? []).map((topic) => `topic ${topic}, which was deleted during the backup`),
+    ...remotePartsOf(manifest).map((lack) => `${text(lack)}, which are only in the tiered store`),
+  ];
 }
 
 /** Backups of earlier releases have no history. */

@@ -7,6 +7,7 @@ import { DataDirectoryError } from "../../core/model/errors.ts";
 import { topicNameInvalidReason } from "../../core/model/topic_name.ts";
 import type { History } from "../../cluster/raft/history/history.ts";
 import type { StoreLocation } from "../../cluster/tier/ownership/owner_file.ts";
+import type { GivenUp } from "../../storage/log/salvage_note.ts";
 
 /** Bytes that are stored once, under their SHA-256. */
 export interface Chunk {
@@ -48,6 +49,8 @@ export interface SavedLog {
   readonly lostFrom?: number;
   /** From the partition's `millrace.skipped`. */
   readonly skipped?: SkippedRange | undefined;
+  /** From the partition's `millrace.salvaged`. */
+  readonly givenUp?: readonly GivenUp[] | undefined;
   /** Set only for tiered topics. */
   readonly remote?: RemoteFront | undefined;
   /** Records below this offset were written before the backup time, regardless of their timestamps. */

@@ -39,6 +39,9 @@ import { readOwnerFile } from "../../cluster/tier/ownership/owner_file.ts";
 import { StoredVerdicts } from "../../storage/directory/stored_verdicts.ts";
 import { deletedSince, readFronts, withFront, withTieredFront } from "./log_fronts.ts";
 import type { LogFront } from "./log_fronts.ts";
+import { readSalvageNote } from "../../storage/log/salvage_note.ts";
+import { removedPartitions } from "../salvage/removed_partitions.ts";
+import { CLEAN_SHUTDOWN_FILE } from "../../storage/directory/clean_shutdown.ts";
 
 const COPIED_LAST: readonly string[] = [TRANSACTION_STATE_TOPIC.name, REMOTE_METADATA_TOPIC];
 /** The node's identity and cluster membership. A restore regenerates the other top-level files. */
@@ -106,6 +109,7 @@ export class NodeCopy {
       .map((log) => ({ ...log, topicId: image.topic(log.topic)!.id }))
       .map((log) => (isTiered(image, log.topic) ? log : { ...log, remote: undefined }));
     this.#refuseShort(image, found);
+    this.#refuseRemovedReplica(image);
     const logs = await Array.fromAsync(found, (log) => {
       const withStart = isTiered(image, log.topic) ? withTieredFront : withFront;
       return withStart(this.#tools, log, fronts.get(nameOf(log)), before.get(nameOf(log)));
@@ -151,10 +155,15 @@ export class NodeCopy {
   /** A backup without the lost records would look complete, and `--keep` would delete those that have them. */
   #refuseDamage(): void {
     const { directories, disk } = this.node;
-    const verdicts = directories.map(({ path }) => new StoredVerdicts(disk, path));
+    const dirs = directories.map(({ path }) => path);
+    const removed = () => dirs.flatMap((dir) => removedPartitions(disk, dir, dirs))[0]?.found;
+    // The first look may overlap a move, or a topic's deletion and creation.
+    const found = removed() && removed();
+    if (found !== undefined) throw new DataDirectoryError("DAMAGED", `No backup was made: ${found.message}`, found);
+    const verdicts = dirs.map((dir) => new StoredVerdicts(disk, dir));
     for (const { partition, topic } of this.node.places()) {
       for (const each of verdicts) {
-        const damage = each.damageOf(topic, partition, "kill")?.onNode(directories.map(({ path }) => path));
+        const damage = each.damageOf(topic, partition, "kill")?.onNode(dirs);
         if (damage !== undefined)
           throw new DataDirectoryError("DAMAGED", `No backup was made: ${damage.message}`, damage);
       }
@@ -172,6 +181,21 @@ export class NodeCopy {
       if (start >= startOffset || replicas.length < 2 || isTiered(image, topic)) continue;
       const loss = `${nameOf(log)} lacks the segments with offsets ${start} to ${startOffset - 1}`;
       const remedy = "Start the broker if it is stopped, and wait until it has fetched them from another replica";
+      throw new DataDirectoryError("DAMAGED", `No backup was made: ${loss}. ${remedy}`);
+    }
+  }
+
+  /** A member that runs has forgotten such a replica, and after a crash its checkpoints may name a deleted topic. */
+  #refuseRemovedReplica(image: MetadataImage): void {
+    const { directories, disk, nodeId } = this.node;
+    if (!directories.some(({ path }) => disk.exists(`${path}/${CLEAN_SHUTDOWN_FILE}`))) return;
+    for (const { offset, partition, topic } of this.node.checkpoints().flatMap(({ synced }) => [...synced])) {
+      const name = nameOf({ topic, partition });
+      const isAssigned = image.topic(topic)?.partitions[partition]?.replicas.includes(nodeId) === true;
+      if (offset === 0 || !isAssigned || this.#copied.has(name) || this.node.find({ topic, partition }) !== null)
+        continue;
+      const remedy = "Put it back, or start the broker and wait until it has fetched the records";
+      const loss = `${name} had records, but its directory was removed`;
       throw new DataDirectoryError("DAMAGED", `No backup was made: ${loss}. ${remedy}`);
     }
   }
@@ -239,6 +263,7 @@ export class NodeCopy {
       .list(path)
       .some((name) => name.endsWith(CLEANED_SUFFIX) || name.endsWith(SWAP_SUFFIX));
     const [start, { baseOffset }] = [starts.get(topic, partition) ?? 0, segments[0]!];
+    const givenUp = readSalvageNote(this.node.disk, path);
     const log = {
       topic,
       partition,
@@ -247,6 +272,7 @@ export class NodeCopy {
       segments,
       startOffset: Math.max(start, baseOffset),
       remote: start < baseOffset ? this.#remoteFront(path, start, baseOffset) : undefined,
+      ...(givenUp.length > 0 && { givenUp }),
       settledOffset: before?.topicId === topicId ? endOfLog(before) : 0,
       cleanedOffset: isBeingCleaned ? segments.at(-1)!.baseOffset : (cleaned.get(topic, partition) ?? null),
     };

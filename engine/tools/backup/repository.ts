@@ -100,9 +100,13 @@ export class Repository {
     return id;
   }
 
-  /** Removes all but the newest `count` backups, and resolves to the removed ids. `spared` ones do not count. */
+  /** Resolves to the ids that it removes: all before the newest `count` that are neither `spared` nor corrupt. */
   async keep(count: number, spared: readonly number[] = []): Promise<number[]> {
-    const removed = (await this.ids()).filter((id) => !spared.includes(id)).slice(0, -count);
+    const removed = (await this.ids()).filter((id) => !spared.includes(id));
+    if (removed.length <= count) return [];
+    for (let kept = 0; kept < count && removed.length > 0;) {
+      if ((await this.soundManifest(removed.pop()!)) !== null) kept++;
+    }
     await this.#place.remove(removed.map(manifestKey));
     return removed;
   }

@@ -42,6 +42,8 @@ import type { Tools } from "./tools.ts";
 import { RESTORED_OWNER, writeOwnerFile } from "../../cluster/tier/ownership/owner_file.ts";
 import { topicsWithCopies } from "../../cluster/metadata/configs/tiered_topics.ts";
 import { RewoundMark } from "../../cluster/metadata/rewound.ts";
+import { CLOCK_NOTE_FILE, formatClockNote } from "../../storage/directory/clock_note.ts";
+import { SALVAGE_NOTE_FILE, formatSalvageNote } from "../../storage/log/salvage_note.ts";
 
 /** Throws UsageError unless the plan can be carried out in these directories. */
 export function requirePlaces(plan: RestorePlan, places: readonly DirectoryPlace[]): void {
@@ -146,6 +148,9 @@ class Restore {
         destination.writeCheckpoints();
       }
       const [{ dir, disk }] = this.#destinations;
+      // Retention continues from the restore point, and not from today.
+      const time = { believedMs: Math.min(this.#plan.timeMs, manifest.timeMs), gapMs: 0, untilMs: 0 };
+      disk.replaceFile(`${dir}/${CLOCK_NOTE_FILE}`, formatClockNote(time));
       if (hasTieredTopics(this.#plan)) await writeOwnerFile(disk, dir, RESTORED_OWNER);
       await this.#closeLogs();
     } finally {
@@ -167,6 +172,8 @@ class Restore {
     if (this.#plan.transactions !== null) await this.#repair(log, planned, written);
     destination.ends.set(topic, partition, log.logEndOffset);
     if (log.logStartOffset > 0) destination.starts.set(topic, partition, log.logStartOffset);
+    const [first] = log.sealedSegments;
+    if (first !== undefined && planned.remote === undefined) destination.fronts.set(topic, partition, first.baseOffset);
     // The entry makes offset gaps legal. It marks the whole log dirty, as it may have been copied mid-compaction.
     if (cleanedOffset !== null) destination.cleaned.set(topic, partition, log.logStartOffset);
   }
@@ -189,6 +196,8 @@ class Restore {
     if (skipped !== undefined && skipped.to <= planned.endOffset) {
       await writeFile(disk, `${dir}/${SKIPPED_NOTE_FILE}`, [formatSkippedNote(skipped)]);
     }
+    const givenUp = planned.givenUp?.filter(({ from }) => from < planned.endOffset) ?? [];
+    if (givenUp.length > 0) await writeFile(disk, `${dir}/${SALVAGE_NOTE_FILE}`, [formatSalvageNote(givenUp)]);
     if (remote?.producers != null) {
       const path = segmentPath(dir, remote.localStartOffset as Offset, SNAPSHOT_SUFFIX);
       await writeFile(disk, path, [Buffer.from(remote.producers, "base64")]);

@@ -1,7 +1,7 @@
 import { DiskFault, UsageError } from "../../core/model/errors.ts";
 import { pause } from "../../io/clock.ts";
-import { continues, keepsRecords } from "./lineage.ts";
-import type { BackedUpNode } from "./lineage.ts";
+import { continues, hasAnyOf, keepsRecords, remotePartsOf } from "./lineage.ts";
+import type { BackedUpNode, Lack } from "./lineage.ts";
 import { LiveMachine } from "./live_machine.ts";
 import type { LiveNode } from "./live_node.ts";
 import { machineBackup, newestImage } from "./machine_backup.ts";
@@ -19,6 +19,8 @@ export interface BackupOptions {
   readonly keep: number;
   /** `keep` also applies to backups that have data which the node lacks. */
   readonly takesOver?: boolean;
+  /** The remote parts that the tiered store is not known to have. Absent: all of them. */
+  readonly unstoredOf?: (manifest: Manifest) => Promise<Lack[]>;
 }
 
 export interface TakenBackup {
@@ -44,7 +46,7 @@ export async function takeBackup(tools: Tools, node: LiveNode, options: BackupOp
   const lock = await repository.lock();
   try {
     const copied = await new Backup(tools, new LiveMachine(node)).copy(options.isFull);
-    const lacks = options.takesOver === true ? [] : await notContinued(tools, copied);
+    const lacks = options.takesOver === true ? [] : await notContinued(tools, copied, options);
     const manifest = { ...copied.manifest, ...(lacks.length > 0 && { lacks }) };
     const id = await repository.commit(manifest);
     const removed = await repository.keep(options.keep, lacks);
@@ -61,13 +63,15 @@ export async function takeBackup(tools: Tools, node: LiveNode, options: BackupOp
   }
 }
 
-async function notContinued(tools: Tools, node: BackedUpNode): Promise<number[]> {
+async function notContinued(tools: Tools, node: BackedUpNode, options: BackupOptions): Promise<number[]> {
   const { repository } = tools;
   const lacks: number[] = [];
+  const unstored = (await options.unstoredOf?.(node.manifest)) ?? remotePartsOf(node.manifest);
   for (const id of await repository.ids()) {
     const earlier = await repository.soundManifest(id);
     if (earlier === null) continue;
-    if (!continues(node, earlier) || !(await keepsRecords(tools, node, earlier))) lacks.push(id);
+    const isBetter = !continues(node, earlier) || hasAnyOf(earlier, unstored);
+    if (isBetter || !(await keepsRecords(tools, node, earlier))) lacks.push(id);
   }
   return lacks;
 }

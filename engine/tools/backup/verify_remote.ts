@@ -1,4 +1,4 @@
-/** For `backup --verify`: whether the tiered store still has the records that backups rely on. */
+/** Whether the tiered store still has the records that backups rely on. */
 import { locationText } from "../../cluster/tier/ownership/owner_file.ts";
 import type { StoreLocation } from "../../cluster/tier/ownership/owner_file.ts";
 import { uncovered } from "../../cluster/tier/plans.ts";
@@ -10,11 +10,14 @@ import { KafkaError, UsageError } from "../../core/model/errors.ts";
 import { nameOf, partitionLogsOf } from "./manifest.ts";
 import type { Manifest, SavedLog } from "./manifest.ts";
 import { withStore } from "./open_store.ts";
+import type { Lack } from "./lineage.ts";
 
 export interface RemoteFindings {
   /** Records that a restore would not serve, although neither retention nor DeleteRecords removed them. */
   readonly missing: string[];
   readonly warnings: string[];
+  /** The offsets that the store lacks for whatever reason. Null: it could not be asked. */
+  gaps: Lack[] | null;
 }
 
 interface Stored {
@@ -33,7 +36,7 @@ export class RemoteVerifier {
   }
 
   async verify(backup: number, manifest: Manifest): Promise<RemoteFindings> {
-    const findings: RemoteFindings = { missing: [], warnings: [] };
+    const findings: RemoteFindings = { missing: [], warnings: [], gaps: [] };
     const location = this.#named ?? manifest.store;
     const logs = partitionLogsOf(manifest).filter(({ remote }) => remote !== undefined);
     if (logs.length === 0) return findings;
@@ -44,6 +47,7 @@ export class RemoteVerifier {
           const { logStartOffset, ranges } = await this.#storedOf(notes, location, log);
           const wanted = { from: log.remote!.logStartOffset, upTo: log.remote!.localStartOffset } as Gap;
           for (const { from, upTo } of uncovered(ranges, wanted)) {
+            findings.gaps!.push({ from, to: upTo, log });
             const what = `backup ${backup} needs offsets ${from} to ${upTo - 1} of ${nameOf(log)}`;
             if (upTo <= logStartOffset)
               findings.warnings.push(`${what}, which retention or DeleteRecords has removed since`);
@@ -53,6 +57,7 @@ export class RemoteVerifier {
       });
     } catch (error) {
       if (this.#named !== undefined || !(error instanceof KafkaError || error instanceof UsageError)) throw error;
+      findings.gaps = null;
       findings.warnings.push(`the remote part of backup ${backup} was not verified: ${error.message}`);
     }
     return findings;

@@ -17,13 +17,13 @@ import type { CheckProgress, Problem } from "./check_report.ts";
 import { isUnwritten } from "./unwritten.ts";
 import {
   CLEANER_FILE,
+  FRONTS_FILE,
   LOG_START_FILE,
   OFFSET_CHECKPOINT_FILES,
   OffsetCheckpoint,
   PURGED_FILE,
   RECOVERY_POINT_FILE,
   REPLICATION_FILE,
-  formatOffsetCheckpoint,
   parseOffsetCheckpoint,
 } from "../../storage/log/checkpoint_file.ts";
 import {
@@ -60,6 +60,10 @@ import { LOG_SUFFIX } from "../../storage/segment/segment_names.ts";
 import { SKIPPED_NOTE_FILE } from "../../storage/log/skipped_note.ts";
 import { DAMAGE_NOTE_FILE } from "../../storage/log/damage_note.ts";
 import { unlessGone } from "../../storage/journal/stored_journal.ts";
+import { CLOCK_NOTE_FILE } from "../../storage/directory/clock_note.ts";
+import { hasChecksums } from "../../storage/log/checkpoint_checksums.ts";
+import { formatCheckpointLines } from "../../storage/segment/checkpoint_lines.ts";
+import { SALVAGE_NOTE_FILE } from "../../storage/log/salvage_note.ts";
 
 export interface CheckOptions {
   readonly codecs: Codecs;
@@ -186,9 +190,10 @@ class DirectoryChecker {
       this.#report.error(path, checkpoint.reason, checkpoint.start, checkpoint.end);
       return new OffsetCheckpoint();
     }
+    if (bytes.length === 0 || hasChecksums(bytes)) return checkpoint.value;
     // Also finds a partition that is named twice: only its last line is kept.
-    const expected = formatOffsetCheckpoint(checkpoint.value);
-    if (bytes.length > 0) this.#expectBytes(path, bytes, expected, sameLines);
+    const lines = Array.from(checkpoint.value, ({ offset, partition, topic }) => `${topic} ${partition} ${offset}`);
+    this.#expectBytes(path, bytes, formatCheckpointLines(lines), sameLines);
     return checkpoint.value;
   }
 
@@ -215,6 +220,7 @@ class DirectoryChecker {
     const path = `${this.#dir}/${name}`;
     if (name === BOOTSTRAP_FILE) checkSnapshotFile(this.#snapshotCheck(path, 0));
     else if (name.startsWith(KEPT_JOURNAL_PREFIX)) this.#report.warning(path, "not in use (a damaged journal)");
+    else if (name === FRONTS_FILE || name === PURGED_FILE) this.#readCheckpoint(name);
     else if (!ROOT_FILES.has(name)) this.#report.warning(path, "no file of this name belongs here");
   }
 
@@ -271,7 +277,7 @@ class DirectoryChecker {
       // Coordinators write their own logs, and number nothing there.
       checkSequences: !topic.startsWith("__"),
       isKnownFile: (file) =>
-        [PARTITION_METADATA_FILE, DAMAGE_NOTE_FILE, SKIPPED_NOTE_FILE].includes(file) ||
+        [PARTITION_METADATA_FILE, DAMAGE_NOTE_FILE, SALVAGE_NOTE_FILE, SKIPPED_NOTE_FILE].includes(file) ||
         file.startsWith(KEY_INDEX_FILE),
     });
     this.#extents.set(name, extent);
@@ -399,6 +405,8 @@ const ROOT_FILES: ReadonlySet<string> = new Set([
   RESERVE_FILE,
   SECURED_FILE,
   PURGED_FILE,
+  FRONTS_FILE,
+  CLOCK_NOTE_FILE,
   ...OFFSET_CHECKPOINT_FILES,
 ]);
 

@@ -8,6 +8,7 @@ import { LogDamaged } from "../../storage/log/verdict.ts";
 import type { Finding } from "./recover_directory.ts";
 import { imageIn } from "./stored_image.ts";
 import type { Problem } from "../inspect/check_report.ts";
+import { isRebuilt, removalDamage } from "../../storage/directory/log_verdicts.ts";
 
 /**
  * The partitions of a single node that had records in `dir`, and have no directory. None, unless `nodeDirs` are all of
@@ -25,13 +26,11 @@ export function removedPartitions(disk: Disk, dir: string, nodeDirs: readonly st
   const removed = new Map<string, Finding>();
   for (const { partition, topic } of [
     ...named,
-    ...noted.filter((lost) => image.topic(lost.topic)?.id === lost.topicId),
+    ...noted.filter((lost) => image.topic(lost.topic)?.id === lost.topicId && !isTiered(image, lost.topic)),
   ]) {
-    if (image.topic(topic)?.partitions[partition] === undefined || isTiered(image, topic)) continue;
+    if (image.topic(topic)?.partitions[partition] === undefined || isRebuilt(topic)) continue;
     const path = `${dir}/${partitionDirectoryName(topic, partition)}`;
-    const { logStartOffset: endOffset, recoveryPoint: durableOffset } = checkpoints.of(topic, partition);
-    const extent = { endOffset, durableOffset, isEndUnknown: durableOffset === 0 };
-    const found = new LogDamaged(path, { kind: "damaged", broken: null, isRemoved: true, ...extent }, nodeDirs);
+    const found = new LogDamaged(path, removalDamage(checkpoints.of(topic, partition)), nodeDirs);
     removed.set(path, { topic, partition, found, salvaged: null });
   }
   return [...removed.values()];

@@ -11,7 +11,7 @@ import { KEY_INDEX_FILE } from "../../storage/log/directory_names.ts";
 import { EPOCH_CHECKPOINT_FILE, parseEpochCheckpoint } from "../../storage/log/epoch_checkpoint.ts";
 import { segmentSettings } from "../../storage/log/log_segments.ts";
 import { recoverLog } from "../../storage/log/recovery.ts";
-import type { Damage } from "../../storage/log/verdict.ts";
+import type { Damage, LogDamaged } from "../../storage/log/verdict.ts";
 import { SEGMENT_OFFSET_SPAN_MAX } from "../../storage/segment/active_segment.ts";
 import type { LogEnvironment } from "../../storage/segment/log_environment.ts";
 import * as names from "../../storage/segment/segment_names.ts";
@@ -19,6 +19,8 @@ import { gapBatches, markersIn } from "./gap_batches.ts";
 import { planSalvage } from "./salvage_plan.ts";
 import type { KeptBytes, NewSegment } from "./salvage_plan.ts";
 import type { Gap } from "./lost_markers.ts";
+import { addToSalvageNote } from "../../storage/log/salvage_note.ts";
+import type { Disk } from "../../io/disk.ts";
 
 export interface Salvaged {
   /** Both ends are inclusive. */
@@ -28,7 +30,7 @@ export interface Salvaged {
   /** Likewise, but the gap had no offset left for their marker. Each ends with its producer's next marker. */
   readonly undecidedTransactions: readonly number[];
   readonly endOffset: number;
-  /** Records from `endOffset` on may be lost too, and their offsets are assigned again. */
+  /** Later records may be lost too, so a partition's only replica continues far beyond their offsets. */
   readonly isEndUnknown: boolean;
   /** The directory with the replaced segments; null if there are none. */
   readonly keptIn: string | null;
@@ -39,22 +41,39 @@ export interface SalvageTools {
   readonly logger: Logger;
 }
 
+interface Circumstances {
+  /** Where the replaced segments go. */
+  readonly keptIn: string;
+  /** How the node last stopped. */
+  readonly wasClean: boolean;
+  /** Other replicas may have the later records, and a leader epoch tells those from new ones. */
+  readonly hasPeers: boolean;
+}
+
 const COPY_BYTES = 1 << 20;
+/** More than a partition takes between two checkpoints, or a journal holds. */
+const SKIPPED_OFFSETS = 1_000_000_000;
 
 /** The caller holds the directory's lock. It may be interrupted anywhere and repeated. Throws DiskFault. */
 export function salvageLog(
   { environment, logger }: SalvageTools,
   log: StoredLog,
   damage: Damage,
-  keptIn: string,
+  { hasPeers, keptIn, wasClean }: Circumstances,
 ): Salvaged {
   const { dir, disk } = log;
-  const { endOffset, gaps, segments } = planSalvage(log, damage.durableOffset);
-  const lost = rangesOf(gaps);
+  const known = planSalvage(log, damage.durableOffset);
+  // Only a clean shutdown checkpoints the very end of a log.
+  const isEndExact = wasClean || withDamageNote(disk, dir, log.evidence).isEndExact === true;
+  const isEndUnknown = damage.isEndUnknown || (!isEndExact && known.gaps.at(-1)?.to === known.endOffset);
+  const skips = isEndUnknown && !hasPeers;
+  const { endOffset, gaps, segments } = skips ? planSalvage(log, known.endOffset + SKIPPED_OFFSETS) : known;
+  const lost = rangesOf(known.gaps);
   // A run that continues an interrupted one no longer sees the gaps that are filled.
   for (const range of lost) logger.error(`${dir}: giving up offsets ${range.firstOffset} to ${range.lastOffset}`);
   const note = withDamageNote(disk, dir, { ...damage, isOrdered: log.evidence.isOrdered, salvagedFrom: gaps[0]?.from });
-  replaceDamageNote(disk, dir, note);
+  replaceDamageNote(disk, dir, { ...note, isEndUnknown, isEndExact: isEndExact && !hasPeers });
+  addToSalvageNote(disk, dir, gaps);
   const first = segments[0]?.baseOffset ?? Infinity;
   // A segment that was cut between two batches stays, but its indexes reach too far.
   const from = log.bases.findLast((base) => base <= first) ?? first;
@@ -73,9 +92,20 @@ export function salvageLog(
     abortedTransactions: aborted.map(({ firstOffset }) => firstOffset),
     undecidedTransactions: undecided.map(({ firstOffset }) => firstOffset),
     endOffset,
-    isEndUnknown: damage.isEndUnknown,
+    isEndUnknown,
     keptIn: disk.exists(keptIn) ? keptIn : null,
   };
+}
+
+/**
+ * For a tiered partition whose directory is gone. Empty batches would hide the store's records, so it gets only a note
+ * of its end, up to which its leader skips once it has found the last upload. Throws DiskFault.
+ */
+export function salvageTiered(disk: Disk, { damage, dir }: LogDamaged, wasClean: boolean): Salvaged {
+  const isEndUnknown = damage.isEndUnknown || !wasClean;
+  const endOffset = damage.durableOffset + (isEndUnknown ? SKIPPED_OFFSETS : 0);
+  addToSalvageNote(disk, dir, [{ from: damage.endOffset, to: endOffset }]);
+  return { lost: [], abortedTransactions: [], undecidedTransactions: [], endOffset, isEndUnknown, keptIn: null };
 }
 
 function rangesOf(gaps: readonly Gap[]): Salvaged["lost"] {

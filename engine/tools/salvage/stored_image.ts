@@ -5,7 +5,6 @@ import type { Disk } from "../../io/disk.ts";
 import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 import { findMetadataDir } from "./directory_problems.ts";
 import { isTiered } from "../../cluster/metadata/configs/tiered_topics.ts";
-import type { PartitionName } from "./recover_directory.ts";
 
 /** Null: none of the directories has a readable metadata log. */
 export function imageIn(disk: Disk, dirs: readonly string[]): MetadataImage | null {
@@ -19,6 +18,9 @@ export function imageIn(disk: Disk, dirs: readonly string[]): MetadataImage | nu
 }
 
 /** Whether neither another replica nor tiered storage can have the partition's records. */
-export function isOnlyCopy(image: MetadataImage, { partition, topic }: PartitionName): boolean {
+export function isOnlyCopy(
+  image: MetadataImage,
+  { partition, topic }: { readonly topic: string; readonly partition: number },
+): boolean {
   return image.topic(topic)?.partitions[partition]?.replicas.length === 1 && !isTiered(image, topic);
 }

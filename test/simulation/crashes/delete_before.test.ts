@@ -6,8 +6,8 @@ import type { SimulatedDisk } from "../../support/simulated/disk_simulated.ts";
 import type { CrashChoice } from "../../support/simulated/disk_simulated_tree.ts";
 import { withDatabase } from "../../support/simulated_database.ts";
 
-/** With these, the three digits of the last topic's start lie on both sides of byte 512. */
-const OTHERS = ["a".repeat(240), "b".repeat(238)];
+/** With these, byte 512 is the last digit of the last topic's checksum, once its start has three digits. */
+const OTHERS = ["a".repeat(240), "b".repeat(185)];
 const TOPIC = "t".repeat(16);
 const STARTS = [98, 99, 100, 101, 199, 200, 201];
 const yes = (): boolean => true;
@@ -50,8 +50,8 @@ test.each<[string, CrashChoice]>([
       cuts.push([disk.crash(choice), [start]]);
     }
   });
-  // The first two change the length, and the third changes two sectors.
-  expect([...replacedAt]).toEqual([98, 100, 200]);
+  // 98 and 100 change the length, and the later ones change two sectors.
+  expect([...replacedAt]).toEqual([98, 100, 101, 199, 200, 201]);
   for (const [crashed, allowed] of cuts) {
     const starts = await startsIn(crashed);
     expect(starts.slice(0, 2)).toEqual([1, 1]);

@@ -70,6 +70,9 @@ async function workload(disk: Disk, model: Model, sharesSyncs: boolean): Promise
 /** Opens, recovers all, reads; then a clean stop must satisfy the verifier in full. */
 async function recover(disk: Disk): Promise<Record<string, string[]>> {
   const opened = openDirectory({ disk });
+  // As the metadata would say: no topic but this one is ever deleted.
+  expect(opened.directory.lostFolders.difference(new Set(["doomed-0"])).size).toBe(0);
+  opened.directory.settleLost(new Set());
   opened.directory.start(source);
   await microtasks();
   const values: Record<string, string[]> = {};

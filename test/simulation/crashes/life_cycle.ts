@@ -156,8 +156,9 @@ async function requireReported(world: LivedDirectory) {
     assert.equal(checkVerdicts(world.disk, world.home, () => false).length, 1);
   }
   world.disk = world.disk.kill();
-  const lost = world.recover(true).flatMap(({ salvaged }) => salvaged!.lost);
-  const endOffset = Math.max(...world.records.keys()) + 1;
+  const salvaged = world.recover(true)[0]?.salvaged;
+  const lost = salvaged?.lost ?? [];
+  const endOffset = Math.max(...world.records.keys()) + 1 + (salvaged?.isEndUnknown === true ? 1_000_000_000 : 0);
   keepOnly(
     world,
     (offset) => !lost.some(({ firstOffset, lastOffset }) => firstOffset <= offset && offset <= lastOffset),

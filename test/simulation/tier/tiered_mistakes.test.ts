@@ -7,20 +7,48 @@ import { TieredNode } from "./tiered_node.ts";
 const TAKE_OVER = { "rsm.config.take.over": "true" };
 const offloaded = (configs = {}) => TieredNode.withTopic(configs).write(40).offload();
 
-test.each(["t-0", "t-0 __remote_log"])("a node that has lost %s continues behind its remote segments", (lost) => {
+test.each(["t-0", "t-0 __remote_log"])("a node that has lost %s reuses no offset once that is accepted", (lost) => {
   const node = offloaded();
   const { copiedUpTo } = node.partition.log.tiering;
   node.stop();
   for (const name of lost.split(" ")) node.removeFolders(name);
   node.start();
-  expect(node.partition.log.logEndOffset).toBe(copiedUpTo);
-  expect(node.write(40, "new").offload().read()).toEqual(node.written);
+  expect(node.problems).toMatch(/^log_damaged: .*t-0 had records/);
+  expect(node.store!.partitions.find("t", 0)).toBeUndefined();
+  node.stop();
+  node.acceptLoss();
+  node.start();
+  expect<number>(node.partition.log.logEndOffset).toBe(40);
+  expect(node.write(40, "new").offload().read()).toEqual(node.written.toSpliced(copiedUpTo, 40 - copiedUpTo));
+});
+
+test("a flipped bit in the store's log start offset is not believed", () => {
+  const node = offloaded();
+  node.stop();
+  const [key, bytes] = node.world.bucket.objects.entries().find(([name]) => name.includes("millrace/partitions/"))!;
+  node.world.bucket.objects.set(
+    key,
+    Buffer.from(Buffer.from(bytes).toString().replace('"logStartOffset":0', '"logStartOffset":8')),
+  );
+  node.removeFolders("t-0");
+  node.acceptLoss();
+  node.start();
+  node.until(() => node.problems.includes(`${key} is damaged`));
+});
+
+test("a copy of old records is not deleted from the store at once", () => {
+  const node = TieredNode.withTopic({ "retention.ms": "-1" }).write(40, "old", { timestamp: 1 }).offload();
+  node.configure({ "retention.ms": "86400000" });
+  node.until(() => node.problems.includes("retention_held"));
+  node.world.time.advance(60_000);
+  expect(node.read()).toEqual(node.written);
 });
 
 test("it stays offline while the store cannot say where those end", () => {
   const node = offloaded();
   node.stop();
   node.removeFolders("t-0");
+  node.acceptLoss();
   node.start({ "rsm.config.key.prefix": "typo/" });
   node.until(() => node.problems.includes("it is offline until its end is found"));
   expect(node.store!.partitions.find("t", 0)).toBeUndefined();
@@ -219,6 +247,7 @@ test("after the original has taken the store back, a lost log continues its hist
   const { copiedUpTo } = original.write(20).offload().partition.log.tiering;
   original.stop();
   original.removeFolders("t-0");
+  original.acceptLoss();
   original.start();
   expect(original.read()).toEqual(original.written.slice(0, copiedUpTo));
 });
@@ -246,6 +275,7 @@ test("segments that reach a half-copied store after a recovery are not taken for
   for (const key of [...objects.keys()])
     if (key.includes("partitions/") || keys.slice(0, 6).includes(key)) objects.delete(key);
   for (const name of ["t-0", "__remote_log"]) node.removeFolders(name);
+  node.acceptLoss();
   node.start();
   expect(node.read()).toEqual(node.written.slice(18, 36));
   for (const [key, bytes] of late.slice(1)) objects.set(key, bytes);

@@ -6,10 +6,13 @@ import { batchesIn, recordsOfBatch } from "../../../engine/core/model/batch_run.
 import { nextOffsetOf } from "../../../engine/core/model/record_batch.ts";
 import { fetchRequest, fetchResponse } from "../../../engine/core/wire/api/01_fetch.ts";
 import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
-import { makeBatch } from "../../support/log_harness.ts";
+import { NOW, codecs, makeBatch } from "../../support/log_harness.ts";
 import { SimulatedCodecs, SimulatedNode, World } from "../world.ts";
 import { TIERED, TIERING, alterations, isOfSegment } from "./settings.ts";
 import type { ConfigChanges } from "./settings.ts";
+import { createLogEnvironment } from "../../../engine/storage/segment/log_environment.ts";
+import { recoverOrSurvey } from "../../../engine/tools/salvage/recover.ts";
+import { CountingRandom, TickingClock } from "../../support/store_harness.ts";
 
 type Texts = Readonly<Record<string, string>>;
 
@@ -89,6 +92,18 @@ export class TieredNode extends SimulatedNode {
   removeFolders(start: string): void {
     for (const name of this.disk.list("/data").filter((each) => each.startsWith(start)))
       this.disk.removeTree(`/data/${name}`);
+  }
+
+  /** As `millrace recover --accept-loss --partition t-0`. */
+  acceptLoss(): void {
+    const environment = createLogEnvironment({
+      disk: this.disk,
+      clock: new TickingClock(NOW),
+      random: new CountingRandom(),
+      codecs,
+    });
+    const quiet = { logger: SILENT_LOGGER, onProgress() {}, onFinding() {} };
+    recoverOrSurvey({ ...quiet, environment, dir: "/data", nodeDirs: ["/data"], acceptsLoss: () => true }, true);
   }
 
   /** Reads from the log start offset for as long as the node serves records. */

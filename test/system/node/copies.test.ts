@@ -1,6 +1,6 @@
 /** Copies of a node that an operator starts beside the original. test/simulation/nodes/copies.test.ts has more kinds. */
 import { expect, test } from "bun:test";
-import { cpSync, readFileSync, readdirSync, rmSync } from "node:fs";
+import { cpSync, readFileSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { command } from "../../support/backup/world.ts";
 import { millrace } from "../../support/cli/harness.ts";
 import { TIMEOUT_MS, machines } from "../../support/node/machines.ts";
@@ -51,8 +51,11 @@ test(
     for (const value of "abc") await first.says("produce --topic orders", `${value}\n`);
     await second.program!.stop();
     const folder = `${second.dir}/orders-0`;
-    for (const name of readdirSync(folder)) if (name.startsWith("0".repeat(20))) rmSync(`${folder}/${name}`);
     const backup = () => millrace(["backup", second.dir, `${second.dir}-backups`]);
+    renameSync(folder, `${second.dir}-aside`);
+    expect(await backup()).toMatchObject({ code: 1, error: expect.stringContaining("its directory was removed") });
+    renameSync(`${second.dir}-aside`, folder);
+    for (const name of readdirSync(folder)) if (name.startsWith("0".repeat(20))) rmSync(`${folder}/${name}`);
     const refused = await backup();
     expect(refused.code).toBe(1);
     expect(refused.error).toContain("No backup was made: orders-0 lacks the segments with offsets 0 to 0");

@@ -7,7 +7,7 @@ import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
 import { ZNODE_LOG_DIRECTORY } from "../../../engine/storage/log/directory_names.ts";
 import { Program, freePort } from "../../support/programs/process.ts";
 import { SERVER_ENTRY } from "../../support/programs/server_entry.ts";
-import { commandIn, flagsIn, manual, match, quoted, succeeds } from "../../support/remedies/advice.ts";
+import { commandIn, flagsIn, manual, match, succeeds } from "../../support/remedies/advice.ts";
 import { untilMatch } from "../../support/remedies/operated_node.ts";
 import { Site } from "../../support/remedies/site.ts";
 import { ZooClient } from "../../support/zookeeper/client.ts";
@@ -82,7 +82,7 @@ test("a database's lost positions are given up with the command in its error", a
     ),
     { recursive: true },
   );
-  await succeeds(commandIn(await readOn().then(String, String), "recover", { "DIR...": quoted([dir]) }));
+  await succeeds(commandIn(await readOn().then(String, String), "recover"));
   expect([await readOn(), await readOn()]).toEqual([0, 3]);
 });
 

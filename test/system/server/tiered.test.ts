@@ -195,6 +195,25 @@ test("backup --verify says when the store lacks a segment that the backup needs"
   });
 });
 
+test("a backup says what only the store has, and spares an older one while the store lacks that", async () => {
+  const [remote, backups] = [path(), path()];
+  const broker = await Millrace.start({ dataDir: path(), args: ["--remote", remote, ...SOON] });
+  const topic = await new TieredTopic(broker).create();
+  await topic.produce(LINES.slice(0, 10));
+  await command("backup", broker.dataDir, backups);
+  await topic.produce(LINES);
+  await topic.untilLocalFrom(2000);
+  await broker.kill();
+  const backUp = async () => await command("backup", broker.dataDir, backups, "--keep", 1);
+  renameSync(remote, `${remote}.away`);
+  expect(await backUp()).toMatch(
+    /lacks offsets 0 to \d+ of t-0, which are only in the tiered store[^]*lacks data of backup 1:/,
+  );
+  rmSync(remote, { recursive: true, force: true });
+  renameSync(`${remote}.away`, remote);
+  expect(await backUp()).toContain("removed backup 1, 2");
+});
+
 test("--adopt keeps a topic tiered, with a last partition that only the store has", async () => {
   const [dataDir, args] = [path(), ["--remote", path(), ...SOON]];
   const broker = await Millrace.start({ dataDir, args });

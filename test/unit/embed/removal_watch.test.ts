@@ -50,6 +50,7 @@ test("a partition's directory counts as removed at its second miss", async () =>
   await pass(1);
   expect(disk.fault).toBeNull();
   await pass(1);
+  for (let round = 0; round < 10; round++) await microtasks(); // the checkpoints come first
   expect(disk.fault?.systemCode).toBe("ESTALE");
   expect(logger.lines).toEqual([expect.stringContaining("t-0 was removed while it is open")]);
   await store.close();

@@ -7,6 +7,7 @@ import { ObjectStoreError } from "../../../io/object_store.ts";
 import type { PartitionId } from "../catalog/remote_segment.ts";
 import type { Transfers } from "../transfer/transfers.ts";
 import { parseJsonObject } from "../../../core/base/json_object.ts";
+import { scans } from "../../../io/scans.ts";
 
 /** Names the cluster that may write. Its `claim` changes regularly, so an old copy does not know it. */
 export interface OwnerMarker {
@@ -63,8 +64,11 @@ class Note<Content extends object> {
   readonly key: string;
   readonly #objects: SmallObjects;
   readonly #types: Readonly<Record<string, string>>;
+  readonly #isChecked: boolean;
 
-  constructor(objects: SmallObjects, key: string, types: Readonly<Record<string, string>>) {
+  /** Only a note that is never derived from the previous one `isChecked`, or an earlier release would keep its CRC. */
+  constructor(objects: SmallObjects, key: string, types: Readonly<Record<string, string>>, isChecked = false) {
+    this.#isChecked = isChecked;
     this.key = key;
     this.#objects = objects;
     this.#types = types;
@@ -74,21 +78,27 @@ class Note<Content extends object> {
   async read(): Promise<Content | null> {
     const bytes = await this.#objects.get(this.key).catch(nullIfMissing);
     if (bytes === null) return null;
-    const { version, ...content } = parseJsonObject(bytes) ?? {};
+    const { crc, version, ...content } = parseJsonObject(bytes) ?? {};
     const hasFields = Object.entries(this.#types).every(
       ([name, type]) => content[name] !== null && typeof content[name] === type,
     );
-    if (version === VERSION && hasFields) return content as Content;
+    if (version === VERSION && hasFields && (crc === undefined || crc === crcOf(content))) return content as Content;
     throw new KafkaError(ErrorCode.CORRUPT_MESSAGE, `${this.key} is damaged, or from a later release`);
   }
 
   write(content: Content): Promise<void> {
-    return this.#objects.put(this.key, Buffer.from(JSON.stringify({ version: VERSION, ...content })));
+    const note = { version: VERSION, ...content, ...(this.#isChecked && { crc: crcOf(content) }) };
+    return this.#objects.put(this.key, Buffer.from(JSON.stringify(note)));
   }
 
   remove(): Promise<void> {
     return this.#objects.remove(this.key);
   }
+}
+
+function crcOf(content: object): number {
+  const bytes = Buffer.from(JSON.stringify(content));
+  return scans().crc32c(bytes, 0, bytes.length);
 }
 
 export class StoreNotes {
@@ -118,7 +128,7 @@ export class StoreNotes {
 
   partition({ index, topicId }: PartitionId): Note<PartitionNote> {
     const types = { logStartOffset: "number", dropped: "object" };
-    return new Note(this.objects, `${this.partitionsFolder(topicId)}${index}.json`, types);
+    return new Note(this.objects, `${this.partitionsFolder(topicId)}${index}.json`, types, true);
   }
 
   partitionsFolder(topicId: Uuid): string {

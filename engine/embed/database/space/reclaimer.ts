@@ -50,7 +50,12 @@ export class Reclaimer {
   }
 
   /** Rejects with KafkaError. */
-  reclaimNow(partition: Partition, slackBytes = 0): Promise<void> {
+  reclaimNow(partition: Partition): Promise<void> {
+    partition.log.retention.releaseCopies();
+    return this.#enqueue(partition, 0);
+  }
+
+  #enqueue(partition: Partition, slackBytes: number): Promise<void> {
     const done = this.#queue.then(() => this.#reclaim(partition, slackBytes));
     this.#queue = done.catch(ignore);
     return done;
@@ -61,7 +66,7 @@ export class Reclaimer {
       if (this.#store.disk.fault !== null) return;
       await keepReserve(this.#store).catch(this.#warn);
       for (const partition of [...this.#store.partitions.opened()].filter((each) => this.#isDue(each))) {
-        if (!this.#lifetime.isStopped) await this.reclaimNow(partition, SLACK_BYTES).catch(this.#warn);
+        if (!this.#lifetime.isStopped) await this.#enqueue(partition, SLACK_BYTES).catch(this.#warn);
       }
       for (const { indexInUse } of this.#partitions.values()) void indexInUse?.followCompaction();
     }

@@ -60,7 +60,7 @@ export class JsonToRecords implements LineReader {
     if (!deletes || nowMs - this.#oldestMs <= retentionMs) return [];
     const advice = `millrace configs --alter --topic ${name} --add-config retention.ms=-1`;
     const what = `some records are older than retention.ms of ${name}`;
-    return [`${what}, and may be deleted within minutes: \`${advice}\` keeps them`];
+    return [`${what}, and will be deleted within a day: \`${advice}\` keeps them`];
   }
 }
 

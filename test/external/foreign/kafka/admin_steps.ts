@@ -318,6 +318,7 @@ function OWN_BROKER_CONFIGS(): string[] {
     "controller.listener.names", "node.id", "process.roles", "listener.security.protocol.map",
     "auto.replica.rebalance.delay.ms", "auto.replica.rebalance.enable", "auto.replica.rebalance.throttle",
     "controller.listener.enable", "controller.quorum.auto.grow.enable", "fast.failover.enable",
+    "log.retention.confirmed.timestamp",
     "log.flush.stall.timeout.ms", "log.scrub.interval.ms", "log.scrub.max.bytes.per.second",
     "machine.brokers", "machine.name", "machine.port.step", "max.broker.partitions", "max.partitions",
     "memory.budget.bytes", "replica.stream.enable", "sasl.scram.refused.password", "sick.broker.avoidance.enable",

@@ -3,7 +3,7 @@ import { expect, setDefaultTimeout, test } from "bun:test";
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { deleteTopics } from "../../../../engine/cluster/store/metadata_changes.ts";
-import { openDatabase } from "../../../../engine/embed/index.ts";
+import { openDatabase, recoverDatabase } from "../../../../engine/embed/index.ts";
 import { formatManifest, parseManifest } from "../../../../engine/tools/backup/manifest.ts";
 import { command, newPaths, refusal, restored, startNode } from "../../../support/backup/world.ts";
 
@@ -75,12 +75,35 @@ test("an old copy spares the backups that have more, also when it has written as
   expect(original.values("t")).toEqual(["one", "two"]);
 });
 
-test("a node that has lost a partition's directory spares the backups that have it", async () => {
+test("a lost partition is refused, and once that is accepted, the backups that have it are spared", async () => {
   const { backups, dir } = await backedUp();
   rmSync(join(dir, "t-0"), { recursive: true });
-  await using node = await startNode(dir);
+  expect(await refusal(command("backup", dir, backups, "--keep", 1))).toMatch(/No backup was made.*t-0 had records/);
+  await recoverDatabase(dir, { acceptLoss: true });
+  for (const id of [3, 4]) {
+    const text = await command("backup", dir, backups, "--keep", 1);
+    expect(text).toContain(`backup ${id} lacks offsets 0 to 1 of t-0, whose loss was accepted`);
+    expect(text).toContain("lacks data of backup 1, 2:");
+  }
+  expect(await idsIn(backups)).toEqual([1, 2, 4]);
+  await using node = await restored(backups, path());
   expect(await command("backup", node.dir, backups, "--keep", 1)).toContain("lacks data of backup 1, 2:");
-  expect(await idsIn(backups)).toEqual([1, 2, 3]);
+});
+
+test("a restored node's data expires by the time of its backup", async () => {
+  const { backups } = await backedUp();
+  const file = join(backups, "manifests", "2.manifest");
+  const timeMs = Date.now() - 30 * 86_400_000;
+  writeFileSync(file, formatManifest({ ...parseManifest(file, readFileSync(file)), timeMs }));
+  await using node = await restored(backups, path(), "--backup", 2);
+  expect(node.store.environment.expiry.earliestMs()).toBeWithin(timeMs, timeMs + 120_000);
+});
+
+test("a backup with a corrupt manifest does not take the place of a sound one", async () => {
+  const { backups, dir } = await backedUp();
+  writeFileSync(join(backups, "manifests", "2.manifest"), "corrupt");
+  await command("backup", dir, backups, "--keep", 2);
+  expect(await command("restore", backups, path(), "--backup", 1)).toContain("from backup 1");
 });
 
 test("a restored node continues in the same target, and deletes the later backups only when told to", async () => {

@@ -228,8 +228,11 @@ test("a backup names the older ones that have lost data, and takeOver lets them 
   };
   expect(await backUp({ keep: 1 })).toEqual([]);
   rmSync(join(dir, "t-0"), { recursive: true });
-  expect(await backUp({ keep: 1 })).toEqual(["backup 1 has data that backup 2 lacks"]);
-  expect(await backUp({ keep: 1, takeOver: true })).toEqual([]);
+  await expect(backUp({ keep: 1 })).rejects.toThrow("No backup was made");
+  await recoverDatabase(dir, { acceptLoss: true });
+  const lacks = (id: number): string => `backup ${id} lacks offsets 0 to 2 of t-0, whose loss was accepted`;
+  expect(await backUp({ keep: 1 })).toEqual([lacks(2), "backup 1 has data that backup 2 lacks"]);
+  expect(await backUp({ keep: 1, takeOver: true })).toEqual([lacks(3)]);
   await expect(restoreDatabase(backups, newFolder(), { backup: 1 })).rejects.toThrow(/has 3$/);
 });
 
@@ -258,5 +261,5 @@ test("deleteBefore replaces a checkpoint that somebody has changed, and does not
   await topic.deleteBefore(1);
   writeFileSync(path, "0\n2\nanother-topic 0 7\nt 0 1\n");
   await topic.deleteBefore(2);
-  expect(readFileSync(path, "utf8")).toBe("0\n1\nt 0 2\n");
+  expect(readFileSync(path, "utf8")).toMatch(/^0\n2\nt 0 2\n#crc \d+ 0\n$/);
 });

@@ -284,21 +284,20 @@ describe("life of a directory", () => {
     }
   });
 
-  test("a directory of another topic id is set aside, and the topic starts anew", async () => {
+  test("a directory of another topic id is set aside, and the partition counts as removed", async () => {
     const disk = formattedDisk();
     const first = openDirectory({ disk });
     await settledAppend(first, "a", "old");
     await first.directory.close();
     const second = openDirectory({ disk });
-    const log = second.directory.openLog("a", 0, topicIdOf("another"), LOG_CONFIG_DEFAULTS);
-    expect(log.logEndOffset).toBe(0 as Offset);
+    expect(() => second.directory.openLog("a", 0, topicIdOf("another"), LOG_CONFIG_DEFAULTS)).toThrow("was removed");
     const stray = disk.list(DATA).filter((name) => name.endsWith("-stray"));
     expect(stray).toHaveLength(1);
     expect(stray[0]).toMatch(/^a-0\.[0-9a-f]{32}-stray$/);
     expect(disk.crash({}).list(DATA)).toContain(stray[0]!); // durably
     expect(disk.list(`${DATA}/${stray[0]}`)).toContain("partition.metadata");
     await second.directory.close();
-    expect(checkpoint(disk, "recovery-point")).toEqual({});
+    expect(checkpoint(disk, "recovery-point")).toEqual({ "a-0": 1 });
     // and the next start leaves it alone
     const logger = new RecordingLogger();
     const third = openDirectory({ disk, logger });
@@ -415,6 +414,7 @@ describe("life of a directory", () => {
     second.log("a");
     second.directory.removal.deleteLogs("a", [0]);
     const third = openDirectory({ disk: disk.kill() }); // the checkpoint files still name it
+    third.directory.settleLost(new Set()); // and the metadata does not
     expect(third.log("a").logEndOffset).toBe(0 as Offset);
     expect(third.directory.checkpointedHighWatermark("a", 0)).toBeNull();
   });
@@ -545,7 +545,7 @@ describe("beside the requests", () => {
     if (how === "upkeep") opened.directory.start(source(config));
     opened.clock.advance(30_000);
     if (how !== "upkeep") void log.retention.enforce(opened.clock.wallMs(), log.stableOffset);
-    for (let round = 0; round < 3; round++) {
+    for (let round = 0; round < 8; round++) {
       await microtasks();
       const after = openDirectory({ disk: disk.crash({ name: ({ kind }) => kind !== "create" }) });
       expect(after.log("a").logEndOffset).toBe(1 as Offset);
@@ -623,6 +623,7 @@ describe("beside the requests", () => {
     second.clock.advance(1);
     await microtasks();
     const log = second.log("a");
+    for (let round = 0; round < 10; round++) await microtasks();
     expect(log.segments).toHaveLength(1);
     await fill(second);
     expect(log.segments.length).toBeGreaterThan(3);
@@ -630,7 +631,7 @@ describe("beside the requests", () => {
     await microtasks();
     expect(log.segments.length).toBeGreaterThan(3);
     second.clock.advance(1);
-    await microtasks();
+    for (let round = 0; round < 10; round++) await microtasks();
     expect(log.segments).toHaveLength(1);
     await second.directory.close();
     expect(problems(disk)).toEqual([]);

@@ -113,6 +113,28 @@ describe("a delete marker", () => {
 });
 
 describe("an aborted transaction", () => {
+  test.each([
+    ["takes in a committed one", 0, false],
+    ["leaves out its records", 3, false],
+    ["takes in a committed one whose marker is not cleaned", 0, true],
+  ])("whose index entry %s removes nothing", async (_, firstOffset, isMarkerActive) => {
+    const first = openLog({ config: CONFIG });
+    const transaction = { producerId: 9, producerEpoch: 0, attributes: batch.TRANSACTIONAL_BIT };
+    await put(first, [["a", "committed"]], { ...transaction, baseSequence: 0 });
+    if (isMarkerActive) await first.log.roll();
+    appended(first.log, marker(9, 0, false), "coordinator");
+    await put(first, [["a", "never"]], { ...transaction, baseSequence: 1 });
+    appended(first.log, marker(9, 0, true), "coordinator");
+    if (!isMarkerActive) await first.log.roll();
+    first.clock.endTick();
+    await first.log.close();
+    const path = `${first.log.dir}/${first.disk.list(first.log.dir).find((name) => name.endsWith(".txnindex"))}`;
+    first.disk.install(path, first.disk.readAll(path)!.with(17, firstOffset));
+    const { environment, log } = openLog({ disk: first.disk, config: CONFIG, cleanStop: true });
+    await expect(clean(log, environment)).rejects.toThrow("the transaction index contradicts the marker");
+    expect(readSeen(log).map(({ value }) => value)).toEqual(["committed", "never"]);
+  });
+
   test("goes step by step: its data, then the time for its marker, then the marker", async () => {
     const opened = openLog({ config: CONFIG });
     const { clock, log } = opened;

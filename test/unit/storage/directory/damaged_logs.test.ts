@@ -11,6 +11,7 @@ import { LivedDirectory } from "../../../support/lived_directory.ts";
 import { NOW, appended, makeBatch, marker, openLog } from "../../../support/log_harness.ts";
 import { checkErrors } from "../../../support/check_errors.ts";
 import { readReceipts } from "../../../../engine/storage/journal/receipts.ts";
+import { withoutChecksums } from "../../../support/checkpoints.ts";
 
 const JOURNAL = `${DATA}/millrace.journal`;
 const BREAK = { segment: "", position: 0, reason: "", laterOffset: 0, isBitFlip: false };
@@ -123,7 +124,9 @@ test("a repair takes no offset from the header of the damaged batch", async () =
   world.disk.file(world.segments[2]!).write([Uint8Array.of(0x80)], position + LAST_OFFSET_DELTA_AT);
   await expect(world.start()).rejects.toThrow("offsets 22 to 23");
   await world.run(world.directory.truncation.setAsideDamage("t", 0));
-  expect(Buffer.from(world.disk.readAll(`${DATA}/recovery-point-offset-checkpoint`)!).toString()).toEndWith("t 0 22\n");
+  expect(withoutChecksums(world.disk.readAll(`${DATA}/recovery-point-offset-checkpoint`)!).toString()).toEndWith(
+    "t 0 22\n",
+  );
   expect(world.disk.fileSize(world.segments[2]!)).toBe(position);
 });
 
@@ -382,7 +385,9 @@ describe("a journal", () => {
     await expect(world.start()).rejects.toThrow("may lack offsets from 2 on");
     expect(readSeen(other())).toHaveLength(2);
     world.disk = world.disk.kill();
-    expect(world.recover(true)).toMatchObject([{ topic: "t", salvaged: { endOffset: 2, isEndUnknown: true } }]);
+    expect(world.recover(true)).toMatchObject([
+      { topic: "t", salvaged: { endOffset: 1_000_000_002, isEndUnknown: true } },
+    ]);
     expect((await world.start()).stored).toEqual(without(world, 2, 3));
   });
 

@@ -7,6 +7,7 @@ import { DirectoryCheckpoints } from "../../../../engine/storage/log/directory_c
 import { DATA, formattedDisk } from "../../../support/directory_harness.ts";
 import { microtasks } from "../../../support/log_harness.ts";
 import { SlowClock } from "../../../support/slow_clock.ts";
+import { withoutChecksums } from "../../../support/checkpoints.ts";
 
 test("callers that share a write of a checkpoint file all wait for it", async () => {
   const disk = formattedDisk();
@@ -59,7 +60,7 @@ test("a checkpoint file has the entries of a map after any changes", () => {
       model.delete(`${topic} ${partition}`);
     }
     if (step % 50 !== 0) continue;
-    const [version, count, ...lines] = Buffer.from(formatOffsetCheckpoint(checkpoint)).toString().split("\n");
+    const [version, count, ...lines] = withoutChecksums(formatOffsetCheckpoint(checkpoint)).toString().split("\n");
     expect([version, count, lines.pop()]).toEqual(["0", String(model.size), ""]);
     expect(lines.sort()).toEqual(Array.from(model, (entry) => entry.join(" ")).sort());
     expect(checkpoint.get(topic, partition) as number | undefined).toBe(model.get(`${topic} ${partition}`));

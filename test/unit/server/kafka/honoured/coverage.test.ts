@@ -32,6 +32,7 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
   "add.partitions.to.txn.retry.backoff.max.ms": "integration/server/kafka/error_codes/cases_transactions.ts",
   "allow.everyone.if.no.acl.found": "integration/server/security/access.test.ts",
   authorizer: "integration/server/security/access.test.ts",
+  "log.retention.confirmed.timestamp": "unit/cluster/store/retention_hold.test.ts",
   "authorizer.class.name": "integration/server/security/access_matrix.test.ts",
   "auto.replica.rebalance.delay.ms": "simulation/replication/auto_rebalance.test.ts",
   "auto.replica.rebalance.enable": "simulation/replication/auto_rebalance.test.ts",
