@@ -16,7 +16,6 @@ import { DIRECTORY_OPTIONS, configOf, openStore, systemMachine } from "./machine
 import type { DirectoryOptions, Machine } from "./machine.ts";
 import { configTexts, requireOptions } from "./options.ts";
 import type { ConfigValues, OptionTable } from "./options.ts";
-import { warnIfLost } from "./read_only_loss.ts";
 import { applyConfigs, existingTopic, requirePartition, servedPartition } from "./topics.ts";
 import { keepingAlive } from "../io/keep_alive.ts";
 import { ForeignDirectory } from "../cluster/store/foreign_directory.ts";
@@ -116,7 +115,6 @@ async function openReadOnly(options: OpenLogOptions, index: number): Promise<Emb
   const parts = { ...machine, disk, directory };
   const decisions = new CommitDecisions(parts);
   const source = ReadOnlyPartition.open({ ...parts, topic, index, decision: decisions.current }, image);
-  warnIfLost(directory, source, machine.logger);
   const { crc32c } = scans();
   const copy: TakeField = (bytes, start, end) => scans().copyOf(bytes, start, end);
   const release = async (): Promise<void> => {

@@ -1,7 +1,6 @@
 import type { MetadataImage, TopicImage } from "../../cluster/metadata/image.ts";
 import { ReadOnlyPartition } from "../../cluster/store/read_only_partition.ts";
 import { DataDirectoryError, KafkaError, UsageError } from "../../core/model/errors.ts";
-import { PartitionDamaged } from "../../core/model/partition_damaged.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
 import { ignore } from "../../io/async/wait.ts";
 import type { Cancel } from "../../io/clock.ts";
@@ -10,7 +9,6 @@ import { syncForeign } from "../../io/system/foreign_sync.ts";
 import { CommitDecisions } from "../commit_decisions.ts";
 import { requireWholeTopic } from "../local_replica.ts";
 import type { Machine } from "../machine.ts";
-import { lossOf } from "../read_only_loss.ts";
 import type { Engine } from "./engine.ts";
 import { ForeignPartition } from "./foreign_partition.ts";
 import type { OpenPartition } from "./open_partition.ts";
@@ -132,8 +130,6 @@ export class ReadOnlyEngine implements Engine {
       { ...machine, disk, directory, topic, index, isRefreshManual: true, decision: this.#decisions.current },
       this.image,
     );
-    const loss = lossOf(directory, partition);
-    if (loss !== null) throw new PartitionDamaged(loss);
     return new ForeignPartition(partition, directory, machine, this.#lifetime);
   }
 }

@@ -86,7 +86,7 @@ const REMEDIES: readonly Entry[] = [
   ["cluster/raft/history/holder_check.ts", "To inspect a backup", followed(COPIES, "as the refusal says")],
   ["cluster/store/adoption.ts", "from now on", repeated(SINGLE, "a lost metadata log")],
   ["cluster/store/lost_metadata.ts", "--adopt", followed(SINGLE, "a lost metadata log")],
-  ["cluster/store/lost_partitions.ts", "--accept-loss", followed(SERVICES, "lost positions")],
+  ["cluster/store/clock_watch.ts", "--add-config", followed("unit/cluster/store/retention_hold.test.ts", "only this once")],
   ["cluster/store/several_directories.ts", "If that disk is lost", followed(DISKS, "without its first disk")],
   ["cluster/store/several_directories.ts", "--ignore-formatted", followed(DISKS, "a new second disk")],
   ["cluster/tier/deletion/deleted_topics.ts", "recover-topics", TAKEN_OVER],

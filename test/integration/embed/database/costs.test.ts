@@ -37,7 +37,8 @@ test("an atomic write takes one fsync, also after an idle time, and concurrent o
 test("deleteBefore takes one fsync, however many partitions are open", async () => {
   const disk = simulatedDisk();
   await withDatabase(disk, async (db) => {
-    const topic = await db.topic("t".repeat(40), { partitions: 30 });
+    // With this name, no sector ends between an offset and its checksum.
+    const topic = await db.topic("t".repeat(42), { partitions: 30 });
     for (const partition of range(0, 30)) {
       await topic.append(
         range(0, 30).map((value) => ({ value })),
