@@ -4,6 +4,7 @@ import { ErrorCode } from "../../../engine/core/model/error_code.ts";
 import type { Offset } from "../../../engine/core/model/offsets.ts";
 import { fetchRequest, fetchResponse } from "../../../engine/core/wire/api/01_fetch.ts";
 import { listOffsetsRequest, listOffsetsResponse } from "../../../engine/core/wire/api/02_list_offsets.ts";
+import { deleteRecordsRequest, deleteRecordsResponse } from "../../../engine/core/wire/api/21_delete_records.ts";
 import { describeQuorumRequest, describeQuorumResponse } from "../../../engine/core/wire/api/55_describe_quorum.ts";
 import { replicaDigestsRequest, replicaDigestsResponse } from "../../../engine/core/wire/api/1001_replica_digests.ts";
 import { RECOVERY_POINT_FILE, REPLICATION_FILE } from "../../../engine/storage/log/checkpoint_file.ts";
@@ -12,6 +13,7 @@ import { Chance } from "../../support/chance.ts";
 import { readSeen } from "../../support/clean_harness.ts";
 import { DATA_DIR } from "../../support/log_harness.ts";
 import { ClusterHarness } from "../cluster_harness.ts";
+import { giveUpReplica } from "../damage.ts";
 import { removeOldestSegments } from "../file_damage.ts";
 import { TierHarness } from "../tier/tier_harness.ts";
 import { STATE_TOPIC, TransactionSteps } from "../transaction_steps.ts";
@@ -107,6 +109,38 @@ test("only the records that every replica has lost are given up", () => {
   shorten(harness, { 1: 4, 2: 2, 3: 3 });
   untilWhole(harness);
   for (const id of ALL) expect(harness.valuesAt(id, "t")).toEqual(VALUES.slice(2));
+});
+
+/** Broker 1 has lost two segments, and broker 2 runs without its replica, which is on `volume`. */
+function shortBesideEmpty() {
+  const harness = filled({ "min.insync.replicas": "1" }, [1, 2]);
+  harness.world.wait(harness.node(2).stop());
+  const volume = harness.node(2).disk.kill();
+  giveUpReplica(harness.node(2).disk, `${DATA_DIR}/t-0`);
+  shorten(harness, { 1: 2 });
+  harness.until(() => harness.isLed("t"));
+  harness.world.wait(harness.node(2).start());
+  harness.world.time.advance(10_000);
+  return { harness, volume };
+}
+
+test("an empty replica is no evidence that the records are lost", () => {
+  const { harness, volume } = shortBesideEmpty();
+  expect<number>(harness.logAt(1, "t").logStartOffset).toBe(0);
+  harness.world.wait(harness.node(2).stop());
+  harness.node(2).disk = volume;
+  harness.world.wait(harness.node(2).start());
+  untilWhole(harness, [1, 2]);
+  for (const id of [1, 2]) expect(harness.valuesAt(id, "t")).toEqual(VALUES);
+});
+
+test("DeleteRecords gives up the records that only an empty replica could have had", () => {
+  const { harness } = shortBesideEmpty();
+  expect(problemsAt(harness, 1)).toEqual([expect.stringContaining("lacks the segments with offsets 0 to 1")]);
+  const topics = [{ name: "t", partitions: [{ partitionIndex: 0, offset: 2 }] }];
+  harness.call(1, { request: deleteRecordsRequest, response: deleteRecordsResponse }, { topics, timeoutMs: 1_500 });
+  untilWhole(harness, [1, 2]);
+  for (const id of [1, 2]) expect(harness.valuesAt(id, "t")).toEqual(VALUES.slice(2));
 });
 
 test("the replacement of a dead broker completes when the other replicas are short", () => {
