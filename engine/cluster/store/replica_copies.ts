@@ -41,15 +41,18 @@ export async function storedElsewhereFrom(
   log: LogView,
 ): Promise<number | null> {
   const state = image.topicById(log.topicId)?.partitions[log.partition];
+  if (state === undefined) return null;
   const isDown = (id: number): boolean => image.brokers.get(id)?.fenced !== false;
   // The replacement of a dead broker would otherwise wait for records that only this broker may have.
-  const others = state?.replicas.filter((id) => id !== nodeId && !(isDown(id) && state.removingReplicas.includes(id)));
-  if (others === undefined || others.some(isDown)) return null;
+  const others = state.replicas.filter((id) => id !== nodeId && !(isDown(id) && state.removingReplicas.includes(id)));
+  if (others.some(isDown)) return null;
   let lowest = Infinity;
   for (const id of others) {
     const [start, end] = await Promise.all([EARLIEST_LOCAL, LATEST].map((which) => offsetOn(peers, id, log, which)));
     if (start == null || end == null) return null;
-    if (start < end) lowest = Math.min(lowest, start);
+    // An empty replica may run without its volume, so it shows only that the records below its start are deleted.
+    const isReassigned = state.addingReplicas.includes(id) || state.removingReplicas.includes(id);
+    if (start < end || !isReassigned) lowest = Math.min(lowest, start);
   }
   return lowest;
 }
