@@ -24,6 +24,8 @@ export interface Marker {
   readonly producerId: number;
   readonly producerEpoch: number;
   readonly firstOffset: number;
+  /** The base offset of the transaction's last readable batch. */
+  readonly lastBatchOffset: number;
   /** A transaction whose outcome is unknown is aborted. */
   readonly outcome: "committed" | "aborted" | "unknown";
 }
@@ -64,7 +66,7 @@ export class LostMarkers {
       this.#end(open, true);
     const firstOffset = this.#open.get(producerId)?.firstOffset ?? baseOffset;
     if (isMarker) this.#open.delete(producerId);
-    else this.#open.set(producerId, { producerId, producerEpoch, firstOffset, gap: null });
+    else this.#open.set(producerId, { producerId, producerEpoch, firstOffset, lastBatchOffset: baseOffset, gap: null });
   }
 
   gap(gap: Gap): void {

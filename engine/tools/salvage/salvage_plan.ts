@@ -12,8 +12,9 @@ import { parseProducerSnapshot } from "../../storage/producers/producer_snapshot
 import { LOG_SUFFIX, SNAPSHOT_SUFFIX, TXN_INDEX_SUFFIX, segmentPath } from "../../storage/segment/segment_names.ts";
 import { TXN_ENTRY_BYTES, decodeTxnEntry } from "../../storage/segment/txn_index.ts";
 import type { AbortedTransaction } from "../../storage/segment/txn_index.ts";
+import { markersIn } from "./gap_batches.ts";
 import { LostMarkers } from "./lost_markers.ts";
-import type { Gap, KnownProducers } from "./lost_markers.ts";
+import type { Gap, KnownProducers, Marker } from "./lost_markers.ts";
 
 /** Bytes of the old segment that are kept. */
 export interface KeptBytes {
@@ -38,7 +39,14 @@ export interface SalvagePlan {
 
 /** `durableOffset`: the log ends no earlier, so that no offset is assigned twice. */
 export function planSalvage(log: StoredLog, durableOffset: number): SalvagePlan {
-  return new Planner(log, durableOffset).plan();
+  const plan = new Planner(log, durableOffset, []).plan();
+  const displaced = plan.gaps.flatMap(abortsWithoutRoom);
+  return displaced.length === 0 ? plan : new Planner(log, durableOffset, displaced).plan();
+}
+
+function abortsWithoutRoom(gap: Gap): Marker[] {
+  const written = new Set(markersIn(gap));
+  return gap.markers.filter((marker) => marker.outcome !== "committed" && !written.has(marker));
 }
 
 class Planner {
@@ -47,11 +55,19 @@ class Planner {
   readonly #bases: readonly Offset[];
   readonly #cut: ReadonlySet<Offset>;
   readonly #markers: LostMarkers;
+  /**
+   * Abort markers that do not fit their gap, by the offset of their transaction's last batch. Each replaces that batch,
+   * or the producer's next commit would make the aborted records visible.
+   */
+  readonly #displaced: ReadonlyMap<number, Marker>;
   readonly #gaps: Gap[] = [];
   #last: FoundBatch | null = null;
   #endOffset = 0;
+  /** Where the last readable batch of the current segment ends. */
+  #endPosition = 0;
 
-  constructor(log: StoredLog, durableOffset: number) {
+  constructor(log: StoredLog, durableOffset: number, displaced: readonly Marker[]) {
+    this.#displaced = new Map(displaced.map((marker) => [marker.lastBatchOffset, marker]));
     this.#log = log;
     this.#durableOffset = durableOffset;
     this.#cut = new Set(missingParts(log, { ...log.evidence, durableOffset }).map(({ baseOffset }) => baseOffset));
@@ -63,6 +79,11 @@ class Planner {
   plan(): SalvagePlan {
     const segments = this.#bases.flatMap((base, index) => this.#planSegment(base, this.#bases[index + 1]));
     this.#markers.finish(knownProducers(this.#log));
+    for (const { markers } of this.#gaps) {
+      // LostMarkers has found the displaced markers again, as new objects.
+      const kept = markers.filter((marker) => (this.#displaced.get(marker.lastBatchOffset) ?? marker) === marker);
+      markers.splice(0, markers.length, ...kept);
+    }
     return { segments, gaps: this.#gaps, endOffset: this.#endOffset };
   }
 
@@ -71,12 +92,13 @@ class Planner {
     const path = segmentPath(dir, baseOffset, LOG_SUFFIX);
     const sizeBytes = disk.fileSize(path);
     this.#endOffset = baseOffset;
+    this.#endPosition = 0;
     const parts = sizeBytes < 0 ? [] : withFile(disk, path, (file) => this.#read(new BatchSearch(file), nextBase));
     const kept = parts.filter((part) => "position" in part);
     const isIntact =
       kept.every((part) => part.baseOffset === undefined) &&
       kept.reduce((sum, { length }) => sum + length, 0) === sizeBytes;
-    const hasRest = (kept.at(-1)?.position ?? 0) + (kept.at(-1)?.length ?? 0) < sizeBytes;
+    const hasRest = this.#endPosition < sizeBytes;
     const upTo = nextBase ?? this.#durableOffset;
     const isCut = nextBase === undefined || hasRest || this.#cut.has(baseOffset);
     const own = isIntact ? [] : [{ baseOffset, parts }];
@@ -91,8 +113,15 @@ class Planner {
     const parts: (KeptBytes | Gap)[] = [];
     let run: KeptBytes = { position: 0, length: 0 };
     const keep = (batch: FoundBatch): void => {
-      if (run.length === 0) parts.push(run);
-      run.length += batch.sizeBytes;
+      const marker = this.#displaced.get(batch.baseOffset);
+      this.#endPosition = batch.position + batch.sizeBytes;
+      if (marker === undefined) {
+        if (run.length === 0) parts.push(run);
+        run.length += batch.sizeBytes;
+      } else {
+        parts.push(this.#replaceBatch(batch, marker));
+        run = { position: this.#endPosition, length: 0 };
+      }
       this.#markers.batch(batch);
       this.#last = batch;
       this.#endOffset = batch.lastOffset + 1;
@@ -114,6 +143,14 @@ class Planner {
     }
     keepMisplaced(nextBase ?? this.#durableOffset);
     return parts;
+  }
+
+  /** LostMarkers is not told of this gap, because it hides no marker. */
+  #replaceBatch({ baseOffset, epoch, lastOffset, maxTimestamp }: FoundBatch, marker: Marker): Gap {
+    const offsets = { from: baseOffset, to: lastOffset + 1 };
+    const gap = { ...offsets, epoch, timestamp: maxTimestamp, knowsAborts: true, markers: [marker] };
+    this.#gaps.push(gap);
+    return gap;
   }
 
   #addGap(to: number, hasIndexes: boolean): Gap {
