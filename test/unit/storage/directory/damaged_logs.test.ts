@@ -349,7 +349,7 @@ test("an abort that is lost with its transaction index does not become a commit"
   expect(readSeen((await world.start()).log, "committed").map(({ value }) => value)).toEqual(["1"]);
 });
 
-test("a transaction whose marker does not fit the gap is reported", async () => {
+test("a transaction whose marker does not fit the gap is aborted and reported", async () => {
   const world = await new LivedDirectory("files").start();
   const data = (producerId: number) => makeBatch(["a"], { producerId, baseSequence: 0, attributes: TRANSACTIONAL_BIT });
   for (const batch of [data(7), data(8), marker(8, 0, true), marker(7, 0, false)]) {
@@ -359,7 +359,7 @@ test("a transaction whose marker does not fit the gap is reported", async () => 
   await world.stop();
   const stem = world.segments[2]!.slice(0, -3);
   for (const kind of ["log", "index", "timeindex", "txnindex"]) world.disk.remove(stem + kind);
-  expect(world.recover(true)[0]!.salvaged).toMatchObject({ abortedTransactions: [0], undecidedTransactions: [1] });
+  expect(world.recover(true)[0]!.salvaged).toMatchObject({ abortedTransactions: [1, 0], undecidedTransactions: [] });
 });
 
 describe("a journal", () => {
