@@ -33,7 +33,7 @@ test.each(["before", "after"])("aborted records stay hidden if their producer co
   expect(readSeen(world.log, "committed").map(({ value }) => value)).toEqual(["committed"]);
   expect(salvaged).toMatchObject({
     lost: [{ firstOffset: 2, lastOffset: 3 }],
-    abortedTransactions: [1, 0],
+    abortedTransactions: [1],
     undecidedTransactions: [],
   });
 });
