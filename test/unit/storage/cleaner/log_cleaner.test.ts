@@ -97,7 +97,7 @@ describe("the cleaner", () => {
     expect(readSeen(compacted).length).toBeLessThan(20);
     expect(plain.sizeBytes).toBe(plainBytes);
     await until(clock, () => checkpointOf(disk).includes("\nc 0 "));
-    expect(checkpointOf(disk)).toBe(`0\n1\nc 0 ${compacted.activeBaseOffset}\n`);
+    expect(checkpointOf(disk)).toBe(`0\n2\nc 0 ${compacted.activeBaseOffset}\n#crc 1801455137 0\n`);
     expect(problemsOf(disk)).toEqual([]);
     // Nothing new: nothing to do, also after a start.
     const later = clock.wallMs() + 5 * BACKOFF_MS;
