@@ -69,7 +69,10 @@ test("one flipped bit after a crash costs one record, and only when the operator
   expect(salvaged.lost).toEqual([{ firstOffset: 10, lastOffset: 10 }]);
   expect(await use(dir)).toEqual(EXPECTED.toSpliced(5, 1));
   await printed(["check", dir]);
-  await printed(["backup", dir, `${dir}-backups`]);
+  expect(await millrace(["backup", dir, `${dir}-backups`])).toMatchObject({
+    code: 0,
+    error: expect.stringContaining("lacks offsets 10 to 10 of orders-0"),
+  });
   await printed(["restore", `${dir}-backups`, `${dir}-restored`]);
 });
 
@@ -110,8 +113,7 @@ test.each([false, true])("a removed directory is reported and accepted (opened m
   if (wasOpened) await expect(use(dir)).rejects.toMatchObject({ code: "DAMAGED" });
   expect(await millrace(["check", dir])).toMatchObject({ code: 1, out: expect.stringContaining("was removed") });
   expect((await millrace(["recover", "--accept-loss", dir])).code).toBe(0);
-  // An open makes the checkpoints forget where the log ended.
-  expect(await use(dir)).toEqual([[wasOpened ? 0 : 40, "new"]]);
+  expect(await use(dir)).toEqual([[40, "new"]]);
   await printed(["check", dir]);
 });
 
