@@ -11,7 +11,11 @@ import { codeOf, newFolder, removeFolders, values } from "./folders.ts";
 
 afterAll(removeFolders);
 
-const SOON = { "log.initial.task.delay.ms": 0, "log.retention.check.interval.ms": 10 };
+const SOON = {
+  "log.initial.task.delay.ms": 0,
+  "log.retention.check.interval.ms": 10,
+  "log.retention.confirmed.timestamp": 9e15,
+};
 const OLD = { value: "old", timestamp: 1 };
 
 /** Resolves when retention has been over all topics. */
