@@ -325,7 +325,7 @@ interface Salvaged {
     /** Likewise, but the gap had no offset left for their marker. Each ends with its producer's next marker. */
     readonly undecidedTransactions: readonly number[];
     readonly endOffset: number;
-    /** Later records may be lost too, so the log continues far beyond their offsets. */
+    /** Later records may be lost too, so a partition's only replica continues far beyond their offsets. */
     readonly isEndUnknown: boolean;
     /** The directory with the replaced segments; null if there are none. */
     readonly keptIn: string | null;

@@ -225,7 +225,8 @@ test(
 test(
   "the store and the backups lose nothing to a copy, an old copy and an empty cluster",
   async () => {
-    const original = new Original({ properties: TIERING }, TIERED);
+    const root = path();
+    const original = new Original({ properties: { ...TIERING, "rsm.config.storage.root": root } }, TIERED);
     const { cluster, world } = original;
     const [node, backups] = [cluster.nodes[1]!, path()];
     const backUp = (of: WholeNode) => command("backup", exportFiles(of, path()), backups, "--keep", 1);
@@ -256,6 +257,8 @@ test(
     expect([...world.bucket.objects.keys()]).toEqual(expect.arrayContaining(objects));
     original.until(() => original.log.tiering.copiedUpTo >= original.log.activeBaseOffset);
     expect(node.store!.problems.list(10).problems).toEqual([]);
+    // The command asks the real folder whether it has the offloaded records.
+    for (const [key, bytes] of world.bucket.objects) await Bun.write(`${root}/${key}`, bytes);
     expect(await backUp(node)).toContain("removed backup 1, 2\n");
   },
   TIMEOUT_MS,

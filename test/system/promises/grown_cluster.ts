@@ -97,7 +97,9 @@ export class GrownCluster {
       if (!topic.startsWith("__")) told[`replicas of ${topic}`] = partitions.map(({ replicas }) => replicas);
     }
     for (const topic of READ) {
-      const lines = await this.says(`consume --topic ${topic} --from-beginning --exit-at-end --json`);
+      const lines = await this.says(
+        `consume --topic ${topic} --from-beginning --exit-at-end --json --isolation-level read_uncommitted`,
+      );
       const records = lines
         .trim()
         .split("\n")

@@ -195,7 +195,9 @@ test(
     expect(await node.refusal(...step(5), "--health-port", String(node.healthPort))).toContain("uses already");
     using _ = Bun.listen({ hostname: "127.0.0.1", port: node.ports[1]!, socket: { data() {} } });
     expect(await node.refusal(...node.flags(2))).toMatch(/^1: .*broker 2 cannot start: .*in use.*machine.port.step/);
-    expect(Array.from(new Bun.Glob("millrace.*").scanSync({ cwd: node.dir, onlyFiles: false }))).toEqual([]);
+    expect(Array.from(new Bun.Glob("millrace.*").scanSync({ cwd: node.dir, onlyFiles: false }))).toEqual([
+      "millrace.clock",
+    ]);
     await node.start();
     expect(await node.refusal("--brokers", "2", "--port", String(node.ports[2]))).toMatch(/^1: .*(in use|locked)/);
     await killAll(node);
