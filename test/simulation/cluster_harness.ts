@@ -129,6 +129,14 @@ export class ClusterHarness {
       .partitionResponses[0]!;
   }
 
+  /** Leaves a record in the leader's log that no producer has an ack for, so that a handover may discard it. */
+  store(topic: string, value: string): void {
+    const partition = this.node(this.partition(topic).leader).store!.partitions.find(topic, 0)!;
+    const appended = partition.append([makeBatch([value])], "client");
+    if (!appended.ok) throw new Error(appended.message);
+    this.world.wait(appended.settled);
+  }
+
   isLed(topic: string, index = 0): boolean {
     const { leader } = this.partition(topic, index);
     return this.cluster.nodes[leader - 1]?.store?.partitions.find(topic, index)?.isLed === true;

@@ -405,6 +405,7 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     file: "engine/cluster/member/cluster_member.ts",
     right: "hear(response.time)",
     wrong: 'hear({ kind: "uncompared" })',
+    also: { file: "engine/cluster/store/clock_memory.ts", right: "expiry.hold.resume(last);", wrong: "null;" },
   },
   "missed-purge": {
     what: "a follower goes on although the leader has purged a tombstone or marker that it lacks",

@@ -31,7 +31,7 @@ export const RECOVERY_SEQUENCES: Readonly<Record<string, () => void>> = {
   "stale-journal-entry": () => {
     const harness = withValues([1, 2], WRITE_BEHIND);
     harness.world.network.cut("n1", "n2");
-    harness.produce("t", "never replicated", 0, 1);
+    harness.store("t", "never replicated");
     harness.reassign("t", [2]);
     harness.until(() => harness.valuesAt(1, "t") === null);
     // It bypasses the journal, so that no later entry covers the stale one.

@@ -37,7 +37,7 @@ export const STREAM_SEQUENCES: Readonly<Record<string, () => void>> = {
     const harness = started();
     const { network, time } = harness.world;
     for (const follower of ["n2", "n3"]) network.cut("n1", follower);
-    harness.produce("t", "of the old epoch", 0, 1);
+    harness.store("t", "of the old epoch");
     moveLeader(harness, [2, 1, 3]);
     harness.until(() => harness.replicaAt(3).leaderEpoch === harness.partition("t").leaderEpoch);
     network.mendAll();
@@ -51,12 +51,12 @@ export const STREAM_SEQUENCES: Readonly<Record<string, () => void>> = {
     // The third broker hears of no election, and its frame stays in flight.
     network.cut(CONTROLLER, "n3");
     for (const follower of ["n2", "n3"]) network.cut("n1", follower);
-    harness.produce("t", "truncated", 0, 1);
+    harness.store("t", "truncated");
     moveLeader(harness, [2, 1, 3]);
     network.mend("n1", "n2");
     harness.until(() => harness.replicaAt(1).log.logEndOffset === 3);
     moveLeader(harness, [1, 2, 3]);
-    harness.produce("t", "in its place", 0, 1);
+    harness.store("t", "in its place");
     network.mend("n1", "n3");
     time.advance(1_000);
     expect(harness.valuesAt(3, "t")!.at(-1)).toBe("truncated");
