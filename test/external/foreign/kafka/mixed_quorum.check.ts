@@ -77,9 +77,10 @@ async function create(name: string, brokerIds = [broker.id]): Promise<void> {
 
 /** Under our controllers this stores an ack lease, which Kafka's must replay. */
 async function writeWithLease(): Promise<void> {
-  const topicData = [{ name: "leased", partitionData: [{ index: 0, records: [makeBatch(["early"])] }] }];
+  const { topics } = await broker.ask(metadataRequest, metadataResponse, { topics: [{ name: "leased" }] });
+  const topicData = [{ topicId: topics[0]!.topicId, partitionData: [{ index: 0, records: [makeBatch(["early"])] }] }];
   await eventually(
-    () => broker.ask(produceRequest, produceResponse, { acks: 1, timeoutMs: 5_000, topicData }, 12),
+    () => broker.ask(produceRequest, produceResponse, { acks: 1, timeoutMs: 5_000, topicData }),
     ({ responses }) => responses[0]!.partitionResponses[0]!.errorCode === ErrorCode.NONE,
   );
 }
