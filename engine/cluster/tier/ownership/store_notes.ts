@@ -64,11 +64,16 @@ class Note<Content extends object> {
   readonly key: string;
   readonly #objects: SmallObjects;
   readonly #types: Readonly<Record<string, string>>;
-  readonly #isChecked: boolean;
+  readonly #checkedPart: ((content: Content) => object) | null;
 
-  /** Only a note that is never derived from the previous one `isChecked`, or an earlier release would keep its CRC. */
-  constructor(objects: SmallObjects, key: string, types: Readonly<Record<string, string>>, isChecked = false) {
-    this.#isChecked = isChecked;
+  /** An earlier release keeps the CRC when it derives a note from the previous one, so it must not change that part. */
+  constructor(
+    objects: SmallObjects,
+    key: string,
+    types: Readonly<Record<string, string>>,
+    checkedPart: ((content: Content) => object) | null = null,
+  ) {
+    this.#checkedPart = checkedPart;
     this.key = key;
     this.#objects = objects;
     this.#types = types;
@@ -82,23 +87,25 @@ class Note<Content extends object> {
     const hasFields = Object.entries(this.#types).every(
       ([name, type]) => content[name] !== null && typeof content[name] === type,
     );
-    if (version === VERSION && hasFields && (crc === undefined || crc === crcOf(content))) return content as Content;
+    const isIntact = crc === undefined || crc === this.#crcOf(content as Content);
+    if (version === VERSION && hasFields && isIntact) return content as Content;
     throw new KafkaError(ErrorCode.CORRUPT_MESSAGE, `${this.key} is damaged, or from a later release`);
   }
 
   write(content: Content): Promise<void> {
-    const note = { version: VERSION, ...content, ...(this.#isChecked && { crc: crcOf(content) }) };
+    const note = { version: VERSION, ...content, crc: this.#crcOf(content) };
     return this.#objects.put(this.key, Buffer.from(JSON.stringify(note)));
   }
 
   remove(): Promise<void> {
     return this.#objects.remove(this.key);
   }
-}
 
-function crcOf(content: object): number {
-  const bytes = Buffer.from(JSON.stringify(content));
-  return scans().crc32c(bytes, 0, bytes.length);
+  #crcOf(content: Content): number | undefined {
+    if (this.#checkedPart === null) return undefined;
+    const bytes = Buffer.from(JSON.stringify(this.#checkedPart(content)));
+    return scans().crc32c(bytes, 0, bytes.length);
+  }
 }
 
 export class StoreNotes {
@@ -123,12 +130,15 @@ export class StoreNotes {
 
   topic(topicId: Uuid): Note<TopicNote> {
     const types = { name: "string", partitions: "number", recoveries: "number", configs: "object" };
-    return new Note(this.objects, `${this.folder}topics/${topicId}.json`, types);
+    return new Note(this.objects, `${this.folder}topics/${topicId}.json`, types, ({ configs, retention }) => [
+      configs,
+      retention,
+    ]);
   }
 
   partition({ index, topicId }: PartitionId): Note<PartitionNote> {
     const types = { logStartOffset: "number", dropped: "object" };
-    return new Note(this.objects, `${this.partitionsFolder(topicId)}${index}.json`, types, true);
+    return new Note(this.objects, `${this.partitionsFolder(topicId)}${index}.json`, types, (note) => note);
   }
 
   partitionsFolder(topicId: Uuid): string {
