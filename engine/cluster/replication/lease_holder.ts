@@ -148,12 +148,13 @@ export class LeaseHolder implements AckLeases {
       if (lease.isUsed || lease.waiting.size > 0) lease.usedMs = nowMs;
       lease.isUsed = false;
       const isIdle = nowMs - lease.usedMs >= IDLE_MS;
-      const isWanted = !isIdle && this.#suspendedMs === null && this.#recalled?.has(topicId) !== true;
+      const isRecalled = this.#recalled?.has(topicId) === true;
+      const isWanted = !isIdle && this.#suspendedMs === null && !isRecalled;
       if (isWanted) lease.sinceVersion ??= ++this.#version;
       lease.isUsable = isWanted && lease.sinceVersion! <= granted;
       if (lease.isUsable) this.#acknowledgeWaiting(lease);
       if (isWanted) continue;
-      isDrained = this.#drain(lease, nowMs) && isDrained;
+      isDrained = this.#drain(lease, isRecalled, nowMs) && isDrained;
       if (lease.acked.size > 0) continue; // L2
       if (lease.sinceVersion !== null) this.#version++;
       lease.sinceVersion = null;
@@ -203,8 +204,10 @@ export class LeaseHolder implements AckLeases {
   /**
    * Forgets the partitions that need the lease no longer, and returns whether all ISR members have the records.
    * A leader that is alone in its ISR keeps the lease for what is uncommitted, so that elections wait for its return.
+   * One that goes on running returns it on recall, because its successor cannot join the ISR before that.
    */
-  #drain({ acked }: TopicLease, nowMs: number): boolean {
+  #drain({ acked }: TopicLease, isRecalled: boolean, nowMs: number): boolean {
+    const awaitsSuccessor = isRecalled && this.#suspendedMs === null;
     let isDrained = true;
     for (const [partition, ackedOffset] of acked) {
       const { leadership } = partition;
@@ -214,7 +217,7 @@ export class LeaseHolder implements AckLeases {
       else if (!leadership.requireOfIsr(offset)) {
         isDrained = false;
         this.#hurry(partition, offset, nowMs);
-      } else if (leadership.isr.length > 1) acked.delete(partition);
+      } else if (awaitsSuccessor || leadership.isr.length > 1) acked.delete(partition);
     }
     return isDrained;
   }

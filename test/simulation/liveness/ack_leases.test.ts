@@ -4,6 +4,7 @@ import { planElections, planReassignments } from "../../../engine/cluster/contro
 import { isHeld } from "../../../engine/cluster/metadata/ack_leases.ts";
 import { planCreateTopics } from "../../../engine/cluster/metadata/plans/plan_topics.ts";
 import { ErrorCode } from "../../../engine/core/model/error_code.ts";
+import { readValues } from "../../support/log_harness.ts";
 import type { WholeNode } from "../whole_node.ts";
 import { cutOff } from "./ailments.ts";
 import { SteadyLoad } from "./steady_load.ts";
@@ -126,6 +127,22 @@ test("a move to another broker completes when that one has every acknowledged re
   delayMetadata(ward, ward.node(1), 2_000);
   ward.until(() => ward.partitions[0]!.leader === 4, 10_000);
   expectNoLoss(ward);
+});
+
+test("the only replica moves although min.insync.replicas keeps its records uncommitted meanwhile", () => {
+  const ward = new Ward({ seed: 1, isApart: true, properties: { "min.insync.replicas": "2" } });
+  createTopic(ward, "one", [1]);
+  const load = new SteadyLoad(ward.world, ["n1"], "one", 1);
+  load.acks = 1;
+  ward.advance(500);
+  ward.setLink(ward.node(2), { extraLatencyMs: 100 });
+  const moves = [{ topic: "one", partitionIndex: 0, replicas: [2] }];
+  const controller = ward.cluster.active!.controller!.role.require();
+  ward.world.wait(controller.change((context) => planReassignments(context, moves, false)));
+  ward.until(() => ward.cluster.image.topic("one")!.partitions[0]!.leader === 2, 10_000);
+  ward.world.wait(load.stop());
+  const stored = readValues(ward.node(2).store!.partitions.find("one", 0)!.log);
+  expect(stored).toEqual(expect.arrayContaining(load.writes.map(({ value }) => value)));
 });
 
 test.each(["on request", "by the controller"])("a preferred election %s waits for the leader", (how) => {
