@@ -15,7 +15,7 @@
 
 enum {
   IO_WRITE, IO_SYNC, IO_SCAN, IO_OPEN, IO_CLOSE, IO_MAKE_DIRECTORY, IO_RENAME, IO_UNLINK, IO_STAT,
-  IO_FREE_BYTES, IO_TRUNCATE, IO_ALLOCATE, IO_SYNC_FILE_SYSTEM, IO_UNPACK
+  IO_FREE_BYTES, IO_TRUNCATE, IO_ALLOCATE, IO_SYNC_FILE_SYSTEM, IO_UNPACK, IO_SYNC_TOGETHER
 };
 
 #if HAS_THREADS
@@ -114,10 +114,25 @@ static i64 scan_rows(struct scan_row *rows, i64 count, i32 flags, const struct c
   return 0;
 }
 
-static i64 write_timed(struct io_job *job, const struct piece *pieces) {
-  i64 began = read_clock();
-  i64 result = call(SYS_PWRITEV, (i32)job->fd, (i64)pieces, (i32)job->piece_count, (i64)job->position, 0, 0);
+static i64 timed(struct io_job *job, i64 began, i64 result) {
   job->out[0] = (double)(read_clock() - began) / 1e6;
+  return result;
+}
+
+#define SYNC_FILE_RANGE_WRITE 2
+#define SYNC_FILE_RANGE_WAIT_AFTER 4
+
+/*
+ * The first fdatasync commits the file system, and the others find their metadata committed. Where sync_file_range is
+ * refused, each fdatasync does all its work itself. A wait takes a writeback's error from the fdatasync, so it counts.
+ */
+static i64 sync_together(const i32 *fds, i64 count) {
+  i64 i, started = 0, result = 0;
+  while (started < count && call(SYS_SYNC_FILE_RANGE, fds[started], 0, 0, SYNC_FILE_RANGE_WRITE, 0, 0) == 0) started++;
+  for (i = 0; i < started && result == 0; i++) {
+    result = call(SYS_SYNC_FILE_RANGE, fds[i], 0, 0, SYNC_FILE_RANGE_WAIT_AFTER, 0, 0);
+  }
+  for (i = 0; i < count && result == 0; i++) result = call(SYS_FDATASYNC, fds[i], 0, 0, 0, 0, 0);
   return result;
 }
 
@@ -157,15 +172,21 @@ static i64 free_bytes(const u8 *path) {
 /* JobKind in io_threads.ts documents the inputs and results of each kind. */
 static i64 run_io_job(const struct io_threads *shared, struct io_job *job, u8 *room) {
   i32 fd = (i32)job->fd, count = (i32)job->piece_count, flags = (i32)job->flags;
-  i64 position = (i64)job->position, length = (i64)job->length, result;
+  i64 position = (i64)job->position, length = (i64)job->length, began, result;
   const struct piece *pieces = take_pieces(job->pieces, count);
   i64 path = (i64)pieces[0].bytes;
   switch ((i32)job->kind) {
-  case IO_WRITE: return write_timed(job, pieces);
+  case IO_WRITE:
+    began = read_clock();
+    return timed(job, began, call(SYS_PWRITEV, fd, (i64)pieces, count, position, 0, 0));
   case IO_SYNC:
     if (count > 1) finish_pages((u8 *)pieces[0].bytes, (const struct page_work *)pieces[1].bytes, &shared->tables);
+    began = read_clock();
     result = count > 0 ? write_directly(fd, pieces[0], shared->zeros, length, position) : 0;
-    return result != 0 ? result : call(SYS_FDATASYNC, fd, 0, 0, 0, 0, 0);
+    return timed(job, began, result != 0 ? result : call(SYS_FDATASYNC, fd, 0, 0, 0, 0, 0));
+  case IO_SYNC_TOGETHER:
+    began = read_clock();
+    return timed(job, began, sync_together((const i32 *)pieces[0].bytes, length));
   case IO_SCAN: return scan_rows((struct scan_row *)pieces[0].bytes, position, flags, &shared->tables, room);
   case IO_OPEN: return call(SYS_OPENAT, AT_FDCWD, path, flags | O_CLOEXEC, FILE_MODE, 0, 0);
   case IO_CLOSE: return (i64)mr_close(fd);

@@ -16,8 +16,8 @@ const RESULT_AT = 6;
 const OUT_AT = 8;
 const PIECES_AT = 24;
 
-/** The limit on concurrent fsyncs. A log runs one at a time, and many logs share one. */
-const SYNC_THREADS_MAX = 4;
+/** The limit on concurrent fsyncs: overlapping journal blocks, a round, and a few logs' own. */
+const SYNC_THREADS_MAX = 8;
 
 /** A thread with less than this queued gets more jobs, because it finishes before another thread could wake up. */
 const LIGHT_BYTES_MAX = 128 * 1024;
@@ -28,7 +28,9 @@ const JOB_BYTES = 4096;
  * The inputs and results of each kind. Any may return -errno. A path is a NUL-terminated piece.
  *
  *   WRITE           fd, pieces, position -> bytes written; out: milliseconds
- *   SYNC            fd, and to write first: pages and their work, `length` zeros, position -> 0, or the write's errno
+ *   SYNC            fd, and to write first: pages and their work, `length` zeros, position -> 0, or the write's errno;
+ *                   out: milliseconds
+ *   SYNC_TOGETHER   a piece with `length` descriptors -> 0; out: milliseconds
  *   SCAN            a ScanList of `position` batches and `length` bytes, flags -> 0
  *   OPEN            path, flags -> descriptor
  *   RENAME          two paths
@@ -54,6 +56,7 @@ export const JobKind = {
   ALLOCATE: 11,
   SYNC_FILE_SYSTEM: 12,
   UNPACK: 13,
+  SYNC_TOGETHER: 14,
 } as const;
 export type JobKind = (typeof JobKind)[keyof typeof JobKind];
 
@@ -71,6 +74,9 @@ export interface IoJob {
 
 /** Called once, asynchronously. `out` is valid only during the call. */
 export type JobDone = (result: number, out: Float64Array) => void;
+
+/** `tookMs` is the duration as the thread saw it. */
+export type SyncDone = (result: number, tookMs: number) => void;
 
 /** A write that bypasses the page cache. Address, position and both lengths are multiples of 4 KiB. */
 export interface DirectWrite {
@@ -179,11 +185,31 @@ export class IoThreads {
   }
 
   /** See Native.fdatasyncBeside. */
-  sync(fd: number, done: JobDone, write?: DirectWrite): boolean {
-    const isFull = this.#syncCrew.threads.length === SYNC_THREADS_MAX;
-    const thread = isFull ? null : this.#acquireThread(this.#idleForSyncs, this.#syncCrew);
-    if (thread === null) return false;
-    this.#enqueue(thread, write === undefined ? { kind: JobKind.SYNC, fd } : syncJobOf(fd, write), done);
+  sync(fd: number, done: SyncDone, write?: DirectWrite): boolean {
+    return this.#sync(write === undefined ? { kind: JobKind.SYNC, fd } : syncJobOf(fd, write), done);
+  }
+
+  /** Whether `sync` would find a thread. It starts one if need be. */
+  hasSyncThread(): boolean {
+    const idle = this.#idleForSyncs;
+    const started = idle.length > 0 || this.#syncCrew.threads.length === SYNC_THREADS_MAX ? null : this.#start(idle);
+    if (started !== null) idle.push(started);
+    return idle.length > 0;
+  }
+
+  /** Like `sync` for each of the files, with one commit of the file system for all. Requires `hasSyncThread`. */
+  syncTogether(fds: readonly number[], done: SyncDone): void {
+    // An array with a buffer of its own never moves.
+    const table = new Uint8Array(new ArrayBuffer(fds.length * Int32Array.BYTES_PER_ELEMENT));
+    new Int32Array(table.buffer).set(fds);
+    const isTaken = this.#sync({ kind: JobKind.SYNC_TOGETHER, length: fds.length, pieces: [table] }, done);
+    assert(isTaken, "a round without a sync thread");
+  }
+
+  #sync(job: IoJob, done: SyncDone): boolean {
+    if (!this.hasSyncThread()) return false;
+    const thread = this.#acquireThread(this.#idleForSyncs, this.#syncCrew)!;
+    this.#enqueue(thread, job, (result, out) => done(result, out[0]!));
     return true;
   }
 

@@ -7,7 +7,7 @@ import type { BatchScan, RunScan } from "./scan.ts";
 import { loadCompiledShim, loadTinyccShim, ShimUnavailable } from "./shim_build.ts";
 import type { FindBlocks, UnpackJob } from "./unpack.ts";
 import { ShimNative } from "./shim_native.ts";
-import type { DirectWrite, IoThreads } from "./io_threads.ts";
+import type { DirectWrite, IoThreads, SyncDone } from "./io_threads.ts";
 
 /**
  * The whole native surface: what Bun lacks, or does at a higher price. JavaScript decides, native code
@@ -69,7 +69,7 @@ export interface Native {
    * (`capabilities.threads`), or all of them are busy. `write` is done first, and its pages must stay as they
    * are until `done`; if it fails, the result is its errno as a positive number.
    */
-  fdatasyncBeside(fd: number, done: (result: number) => void, write?: DirectWrite): boolean;
+  fdatasyncBeside(fd: number, done: SyncDone, write?: DirectWrite): boolean;
   /** Null: this build has no threads, or this is a Worker. */
   ioThreads(): IoThreads | null;
   /** Counts open data directories. The last `release` frees threads and buffers until their next use. */

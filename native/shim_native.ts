@@ -8,7 +8,7 @@ import type { RecordWalk } from "./record_walk.ts";
 import { type BatchScan, type RunScan, SCAN_OK, SCAN_PRODUCE, SCAN_RECORDS } from "./scan.ts";
 import type { ShimSymbols } from "./symbols.ts";
 import { DIRECT_ZERO_BYTES_MAX, IoThreads, JobKind } from "./io_threads.ts";
-import type { DirectWrite } from "./io_threads.ts";
+import type { DirectWrite, SyncDone } from "./io_threads.ts";
 import { PackedBlocks, UNPACKS_TO_MORE, UNPACK_ROOM_BYTES } from "./unpack.ts";
 import type { FindBlocks, UnpackJob } from "./unpack.ts";
 import { UnpackThreads } from "./unpack_threads.ts";
@@ -164,7 +164,7 @@ export class ShimNative {
     return this.#c.mr_fdatasync(fd);
   }
 
-  fdatasyncBeside(fd: number, done: (result: number) => void, write?: DirectWrite): boolean {
+  fdatasyncBeside(fd: number, done: SyncDone, write?: DirectWrite): boolean {
     assertFd(fd);
     assert((write?.zeroBytes ?? 0) <= DIRECT_ZERO_BYTES_MAX, "too many zeros behind a direct write");
     return this.ioThreads()?.sync(fd, done, write) ?? false;

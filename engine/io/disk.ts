@@ -5,6 +5,7 @@ import { DiskFault } from "../core/model/errors.ts";
 import type { BatchScanner } from "./batch_scanner.ts";
 import type { Cancel } from "./clock.ts";
 import type { PendingSyncs } from "./pending_syncs.ts";
+import type { Volume } from "./volume/volume.ts";
 
 /**
  * Disk: every access to files goes through here. One Disk serves one data directory.
@@ -55,6 +56,11 @@ export interface Disk extends DiskLookup, DiskHealth {
   syncDirectory(dir: string): void;
   /** The same off the loop. */
   syncDirectoryLater(dir: string): Promise<void>;
+  /**
+   * `sync` for each of these files of its own. All are written back before the first is fsynced, so the file system
+   * commits once, unless they are written to meanwhile. It settles when all have, and rejects if one does.
+   */
+  syncTogether(files: readonly DiskFile[]): Promise<void>;
   /**
    * True: everything that was written by now is durable, names and bytes of all files. For thousands of them:
    * one by one they take minutes. It costs what the whole file system has not written yet, whoever wrote it.
@@ -129,6 +135,8 @@ export interface DiskHealth {
   readonly syncTimes?: Durations;
   /** Its asynchronous fsyncs and other calls that have not returned. */
   readonly pendingSyncs: PendingSyncs;
+  /** What its fsyncs show of the device. */
+  readonly volume: Volume;
   /** The first latched fault of this data directory (K1). */
   readonly fault: DiskFault | null;
   /** Called once, when a fault latches; at once when that has already happened. */
@@ -235,7 +243,7 @@ export interface DiskFile extends FileReader {
   syncNow(): void;
   /**
    * `write`, then `sync`, both off the loop and past the page cache where the system allows it. The pages
-   * must stay as they are until the promise is settled. One at a time, and no other write meanwhile.
+   * must stay as they are until the promise is settled. Several may run at once, but no other write.
    */
   writeDurably(write: DirectWrite): Promise<void>;
   /** Drops the clean pages that lie wholly in [start, end) from the page cache, where the system allows it. */

@@ -27,3 +27,8 @@ export function nextBackoffMs(previousMs: number, firstMs: number, maxMs: number
 
 /** Handles a rejection that is reported elsewhere. */
 export function ignore(): void {}
+
+/** Like Promise.all, but it rejects only once all have settled, so that no work is left running. */
+export async function allOf(promises: Iterable<Promise<unknown>>): Promise<void> {
+  for (const outcome of await Promise.allSettled(promises)) if (outcome.status === "rejected") throw outcome.reason;
+}

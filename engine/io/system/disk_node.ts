@@ -20,6 +20,8 @@ import { NodeDiskFile, Scratch, syncLater, unlinkIfThere } from "./disk_node_fil
 import type { FileContext } from "./disk_node_file.ts";
 import { PendingSyncs } from "../pending_syncs.ts";
 import { WritePlacement, ioModeOf, processCpuMs } from "../placement.ts";
+import { Volume } from "../volume/volume.ts";
+import { syncTogether } from "./sync_together.ts";
 import { DiskThreads } from "./disk_threads.ts";
 import { writeWhole, writeWholeBeside } from "./whole_write.ts";
 import { openLockedFile, unlinkLockedFile } from "./locked_file.ts";
@@ -47,6 +49,7 @@ export class NodeDisk implements Disk {
   readonly #latch: FaultLatch;
   readonly syncTimes: Durations;
   readonly pendingSyncs = new PendingSyncs();
+  readonly volume = new Volume(() => performance.now());
   readonly #fileContext: FileContext;
   #lock: NodeDiskLock | null = null;
   /** Syncs of the file system that run. */
@@ -72,6 +75,7 @@ export class NodeDisk implements Disk {
       pace,
       writes: new WriteNumbers(),
       pendingSyncs: this.pendingSyncs,
+      volume: this.volume,
       threads: null,
     };
   }
@@ -285,6 +289,10 @@ export class NodeDisk implements Disk {
    * It tells of each loss once, to whichever sync ends first, and the page may be of a job that another or a
    * later one is for. So none is believed that ran beside a sync that failed, or after it.
    */
+  syncTogether(files: readonly DiskFile[]): Promise<void> {
+    return syncTogether(this.#fileContext, files as readonly NodeDiskFile[]);
+  }
+
   async syncFileSystem(): Promise<boolean> {
     const path = this.#lock?.path ?? "";
     this.#latch.guard(SYNC_STAGE, path);

@@ -1,4 +1,5 @@
 import * as fs from "node:fs";
+import { alignedBytes } from "../../../native/builtins.ts";
 import { afterDriveFlush } from "../../../native/drive_cache.ts";
 import { EAGAIN, NativeError, errnoName } from "../../../native/errno.ts";
 import type { MappedFile } from "../../../native/mapped_file.ts";
@@ -8,13 +9,15 @@ import type { DirectWrite } from "../../../native/io_threads.ts";
 import { isUnavailable } from "../../../native/refusals.ts";
 import { assert } from "../../core/base/assert.ts";
 import { DiskFault } from "../../core/model/errors.ts";
-import { FILE_CLOSED, WriteFault } from "../disk.ts";
+import { DIRECT_BLOCK_BYTES, FILE_CLOSED, WriteFault } from "../disk.ts";
 import type { DiskFile, Reservation, Soon } from "../disk.ts";
 import { DescriptorSlot } from "./disk_descriptors.ts";
 import type { DescriptorPool, WriteNumbers } from "./disk_descriptors.ts";
 import { SYNC_STAGE, codeOf } from "../disk_fault.ts";
 import type { FaultLatch } from "../disk_fault.ts";
 import type { PendingSyncs } from "../pending_syncs.ts";
+import { commitOf, transferOf } from "../volume/volume.ts";
+import type { Volume } from "../volume/volume.ts";
 import type { DiskThreads } from "./disk_threads.ts";
 import { writeWhole, writeWholeBeside } from "./whole_write.ts";
 import { openDataFile, openDataFileOn } from "./open_data_file.ts";
@@ -49,10 +52,21 @@ export interface FileContext {
   readonly pace: SyncPace;
   readonly writes: WriteNumbers;
   readonly pendingSyncs: PendingSyncs;
+  readonly volume: Volume;
   readonly readOnly: boolean;
   /** Null: see Disk.useThreads. */
   threads: DiskThreads | null;
 }
+
+export interface BegunSync {
+  readonly fd: number;
+  /** Written since the file's last fsync. */
+  readonly bytes: number;
+  end(hasSucceeded: boolean): void;
+}
+
+/** `threadMs`: see Volume.end. */
+type SyncEnded = (error: unknown, threadMs?: number) => void;
 
 /** A file of NodeDisk. See DiskFile. */
 export class NodeDiskFile implements DiskFile {
@@ -250,7 +264,7 @@ export class NodeDiskFile implements DiskFile {
   }
 
   #sync(write: DirectWrite | undefined): Promise<void> {
-    const { latch, descriptors, native, pace, pendingSyncs } = this.#context;
+    const { latch, descriptors, native, pace, pendingSyncs, volume } = this.#context;
     const slot = this.#slot;
     let fd: number;
     try {
@@ -267,14 +281,15 @@ export class NodeDiskFile implements DiskFile {
       return Promise.reject(error);
     }
     const covered = slot.lastWrite;
-    const startedMs = performance.now();
+    const startedMs = volume.begin();
     const bytes = write?.pages.length ?? this.#run.end - this.#run.start;
     const isInline = pace.begin(bytes + (write?.zeroBytes ?? 0), startedMs);
     this.#run.start = this.#run.end;
     return new Promise((resolve, reject) => {
       const cohort = pendingSyncs.begin(bytes);
-      const done = (error: unknown): void => {
+      const done = (error: unknown, threadMs?: number): void => {
         pendingSyncs.end(cohort, bytes);
+        volume.end(startedMs, write === undefined ? commitOf([bytes]) : transferOf(bytes + write.zeroBytes), threadMs);
         pace.end(startedMs, performance.now());
         if (error instanceof WriteFault) {
           descriptors.unpin(slot);
@@ -288,6 +303,20 @@ export class NodeDiskFile implements DiskFile {
       else if (write === undefined) syncBeside(native, fd, bytes, done);
       else this.#writeAndSync(fd, write, done);
     });
+  }
+
+  /** For a caller that fsyncs the descriptor itself. Null: the file is not open. */
+  beginSync(): BegunSync | null {
+    const slot = this.#slot;
+    if (slot.fd < 0) return null;
+    const covered = slot.lastWrite;
+    const bytes = this.#run.end - this.#run.start;
+    this.#run.start = this.#run.end;
+    const end = (hasSucceeded: boolean): void => {
+      if (hasSucceeded && covered > slot.syncedWrite) slot.syncedWrite = covered;
+      this.#context.descriptors.unpin(slot);
+    };
+    return { fd: this.#pin(), bytes, end };
   }
 
   /** Returns the error, or null. */
@@ -315,17 +344,18 @@ export class NodeDiskFile implements DiskFile {
     if (work !== undefined) finishPages(pages, work, this.#context.native.crc32c);
   }
 
+  /** Aligned all the same, because a sync thread may have switched the descriptor to O_DIRECT. */
   #buffered(fd: number, { pages, position, zeroBytes }: DirectWrite): Parameters<typeof writeWhole>[2] {
-    const pieces = zeroBytes === 0 ? [pages] : [pages, new Uint8Array(zeroBytes)];
+    const pieces = zeroBytes === 0 ? [pages] : [pages, alignedBytes(zeroBytes, DIRECT_BLOCK_BYTES)];
     return { fd, path: this.path, pieces, position };
   }
 
   /** Without a free sync thread, the bytes go through the page cache. */
-  #writeAndSync(fd: number, write: DirectWrite, done: (error: unknown) => void): void {
+  #writeAndSync(fd: number, write: DirectWrite, done: SyncEnded): void {
     const { latch, native, threads } = this.#context;
-    const isTaken = native.fdatasyncBeside(fd, (result) => {
+    const isTaken = native.fdatasyncBeside(fd, (result, tookMs) => {
       if (result > 0) done(new WriteFault(this.path, errnoName(-result), 0));
-      else done(errorOf(result));
+      else done(errorOf(result), tookMs);
     }, write);
     if (isTaken) return;
     this.#finishPages(write);
@@ -568,13 +598,13 @@ export function unlinkIfThere(path: string): boolean {
 }
 
 /** fdatasync off the loop: a small one on an I/O thread while one is free. */
-function syncBeside(native: Native, fd: number, bytes: number, done: (error: unknown) => void): void {
+function syncBeside(native: Native, fd: number, bytes: number, done: SyncEnded): void {
   const isTaken = bytes <= SMALL_SYNC_BYTES_MAX &&
-    native.fdatasyncBeside(fd, (result) => done(errorOf(result)));
+    native.fdatasyncBeside(fd, (result, tookMs) => done(errorOf(result), tookMs));
   if (!isTaken) fs.fdatasync(fd, afterDriveFlush(fd, done));
 }
 
-function errorOf(syncResult: number): NativeError | null {
+export function errorOf(syncResult: number): NativeError | null {
   return syncResult < 0 ? new NativeError("fdatasync", syncResult) : null;
 }
 
@@ -598,7 +628,7 @@ export function syncLater(latch: FaultLatch, fd: number, path: string): Promise<
  * A sync that succeeded beside one that failed proves nothing: the kernel reports a lost page to one
  * of them only. So every sync that ends after the latch fails.
  */
-function settleSync(
+export function settleSync(
   latch: FaultLatch,
   path: string,
   error: unknown,

@@ -3,6 +3,7 @@ import type { Uuid } from "../../core/base/uuid.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Disk, DiskFile, Soon } from "../../io/disk.ts";
 import { Turn, endOfTick } from "../../io/async/turn.ts";
+import { allOf } from "../../io/async/wait.ts";
 import { DiskFault } from "../../core/model/errors.ts";
 import type { Problem } from "../../core/model/problem.ts";
 import type { FileTail, SegmentFile } from "./segment_file.ts";
@@ -292,10 +293,7 @@ export class FileSyncer implements Syncer {
     if (this.#running === RUNNING_MAX) await new Promise<void>((resolve) => this.#queue.push(resolve));
     else this.#running++;
     try {
-      const files = await Promise.allSettled(Array.from(job.files, (file) => file.sync()));
-      for (const outcome of files) {
-        if (outcome.status === "rejected") throw outcome.reason;
-      }
+      await allOf(Array.from(job.files, (file) => file.sync()));
       for (const directory of job.directories) await this.#disk.syncDirectoryLater(directory);
     } finally {
       const next = this.#queue.shift();

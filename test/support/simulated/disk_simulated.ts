@@ -22,7 +22,9 @@ import type {
   SimulatedNode,
 } from "./disk_simulated_tree.ts";
 import { PendingSyncs } from "../../../engine/io/pending_syncs.ts";
+import { allOf } from "../../../engine/io/async/wait.ts";
 import type { BatchOrigin, BatchScanner, ScannedBatches } from "../../../engine/io/batch_scanner.ts";
+import { Volume } from "../../../engine/io/volume/volume.ts";
 import { scans } from "../../../engine/io/scans.ts";
 import { BatchScan, SCAN_PRODUCE } from "../../../native/scan.ts";
 
@@ -49,6 +51,8 @@ import { BatchScan, SCAN_PRODUCE } from "../../../native/scan.ts";
 export class SimulatedDisk implements Disk, SimulatedHost {
   /** Of one process: a machine that starts another on this disk replaces it. */
   pendingSyncs = new PendingSyncs();
+  /** Sees no fsync, unless a test or a machine reports them. */
+  volume = new Volume(() => 0);
   readonly knowsPageCache = true;
   /** A test raises it for a disk whose files were copied one by one. */
   copies = 0;
@@ -496,6 +500,10 @@ export class SimulatedDisk implements Disk, SimulatedHost {
   }
 
   closeIdle(): void {}
+
+  syncTogether(files: readonly DiskFile[]): Promise<void> {
+    return allOf(files.map((file) => file.sync()));
+  }
 
   // SimulatedHost
 

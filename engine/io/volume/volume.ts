@@ -1,0 +1,113 @@
+import { UNKNOWN_VOLUME, nextEstimate } from "./estimate.ts";
+import type { VolumeEstimate, VolumeWindow } from "./estimate.ts";
+
+const WINDOW_MS = 100;
+/** Network volumes count a larger write as several requests. */
+const REQUEST_BYTES_MAX = 256 * 1024;
+const PAGE_BYTES = 4096;
+/** The transfer of so few bytes adds little to a write's latency. */
+const SMALL_BYTES_MAX = 64 * 1024;
+/** A file system commits with a write of its log and one of a commit record. */
+const COMMIT_TRIPS = 2;
+/** The requests that a device takes at once, at the least. */
+const QUEUE_DEPTH = 16;
+
+/** What one call asks of the device. */
+export interface VolumeWork {
+  readonly bytes: number;
+  readonly requests: number;
+  /** The requests that have to follow one another. */
+  readonly trips: number;
+}
+
+/** A read, or a write to blocks that were written before. */
+export function transferOf(bytes: number): VolumeWork {
+  return { bytes, requests: Math.ceil(bytes / REQUEST_BYTES_MAX), trips: 1 };
+}
+
+/** An fsync of files that have grown by these amounts, with one commit of the file system. */
+export function commitOf(fileBytes: readonly number[]): VolumeWork {
+  let [bytes, requests] = [0, 0];
+  for (const grown of fileBytes) {
+    bytes += grown === 0 ? 0 : grown + PAGE_BYTES;
+    requests += Math.ceil(grown / REQUEST_BYTES_MAX);
+  }
+  const trips = COMMIT_TRIPS + Math.ceil(fileBytes.length / QUEUE_DEPTH);
+  return { bytes, requests: requests + COMMIT_TRIPS, trips };
+}
+
+type OpenWindow = { -readonly [Key in Exclude<keyof VolumeWindow, "endMs" | "lengthMs">]: VolumeWindow[Key] };
+
+/**
+ * Volume: watches the fsyncs of one data directory, and estimates from them what its device can do. Whatever else
+ * uses the device shows as a lower limit. It has no timer: an interval ends with the first call after it.
+ */
+export class Volume {
+  readonly #nowMs: () => number;
+  #estimate = UNKNOWN_VOLUME;
+  #window = emptyWindow();
+  #windowStartMs: number;
+  #countedMs: number;
+  #running = 0;
+  #hasOverlap = false;
+
+  constructor(nowMs: () => number) {
+    this.#nowMs = nowMs;
+    this.#windowStartMs = this.#countedMs = nowMs();
+  }
+
+  get estimate(): VolumeEstimate {
+    this.#advance();
+    return this.#estimate;
+  }
+
+  /** The caller passes the result to `end`. */
+  begin(): number {
+    const nowMs = this.#advance();
+    this.#hasOverlap = this.#running++ > 0;
+    return nowMs;
+  }
+
+  /** `threadMs`: the duration as the thread saw it, which a busy event loop does not lengthen. */
+  end(beganMs: number, { bytes, requests, trips }: VolumeWork, threadMs?: number): void {
+    const nowMs = this.#countBusyTime();
+    const tookMs = threadMs ?? nowMs - beganMs;
+    const window = this.#window;
+    this.#running--;
+    // An fsync with nothing to write may not reach the device.
+    if (bytes === 0) return;
+    window.count++;
+    window.bytes += bytes;
+    window.requests += requests;
+    window.trips += trips;
+    window.tookMs += tookMs;
+    window.quickestMs = Math.min(window.quickestMs, tookMs);
+    window.hadLoneWrite ||= !this.#hasOverlap && bytes <= SMALL_BYTES_MAX;
+    this.#closeIfDue(nowMs);
+  }
+
+  #advance(): number {
+    const nowMs = this.#countBusyTime();
+    // The bytes of a write count when it ends, so its time must not go to an earlier window.
+    if (this.#running === 0) this.#closeIfDue(nowMs);
+    return nowMs;
+  }
+
+  #countBusyTime(): number {
+    const nowMs = this.#nowMs();
+    if (this.#running > 0) this.#window.busyMs += nowMs - this.#countedMs;
+    return (this.#countedMs = nowMs);
+  }
+
+  #closeIfDue(endMs: number): void {
+    const lengthMs = endMs - this.#windowStartMs;
+    if (lengthMs < WINDOW_MS) return;
+    this.#estimate = nextEstimate(this.#estimate, { ...this.#window, endMs, lengthMs });
+    this.#window = emptyWindow();
+    this.#windowStartMs = endMs;
+  }
+}
+
+function emptyWindow(): OpenWindow {
+  return { busyMs: 0, count: 0, bytes: 0, requests: 0, tookMs: 0, trips: 0, quickestMs: Infinity, hadLoneWrite: false };
+}
