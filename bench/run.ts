@@ -3,7 +3,7 @@ import { join } from "node:path";
 
 const SUITES: Readonly<Record<string, string>> = {
   release: "everything that the manual shows: raw data, tables and charts",
-  zones: "three nodes with a round trip under Java and librdkafka clients, beside Kafka",
+  zones: "clusters with a round trip or on cloud volumes, under Java and librdkafka clients, beside Kafka",
   clients: "Kafka's perf tests and rdkafka_performance on loopback, beside Kafka",
   load: "one broker under the C load generator, beside baselines, Kafka or another checkout",
   "single-node": "the published scenarios of load, with one warm Kafka for all",

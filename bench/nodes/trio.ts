@@ -1,6 +1,6 @@
-/** Three nodes of one kind on this machine, each broker and controller, with the default timeouts. */
+/** Three nodes of one kind on this machine, or a single one, each broker and controller, with the default timeouts. */
 import { writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { ErrorCode } from "../../engine/core/model/error_code.ts";
 import { formatProperties } from "../../engine/core/config/properties.ts";
 import { metadataRequest, metadataResponse } from "../../engine/core/wire/api/03_metadata.ts";
@@ -23,6 +23,10 @@ export interface Kind {
   readonly brokersPerMachine?: number;
   /** Only the first nodes are voters, and the others must not be started. Absent: all. */
   readonly voters?: number;
+  /** Absent: three. */
+  readonly nodes?: 1 | 3;
+  /** By node: where its data goes, which is then not removed at exit. Absent: beside the properties files. */
+  readonly mountPoints?: readonly string[];
   readonly environment?: Readonly<Record<string, string>>;
   readonly properties: Readonly<Record<string, string>>;
   untilReady(program: Program, port: number): Promise<unknown>;
@@ -65,13 +69,17 @@ export class TrioNode implements ClusterBroker {
     return this.#program!.pid;
   }
 
+  get isRunning(): boolean {
+    return this.#program?.hasExited === false;
+  }
+
   get log(): string {
     return this.#program?.output ?? "";
   }
 
   /** Does nothing if the node is already running. */
   async start(): Promise<void> {
-    if (this.#program?.hasExited === false) return;
+    if (this.isRunning) return;
     const env = { ...LAUNCHER_ENVIRONMENT, ...this.#kind.environment };
     const { brokersPerMachine = 1 } = this.#kind;
     const brokers = brokersPerMachine > 1 ? ["--brokers", String(brokersPerMachine)] : [];
@@ -100,11 +108,14 @@ export class Trio extends BenchCluster {
   static async format(kind: Kind, directories = [""]): Promise<Trio> {
     const dir = newDir(null, kind.name);
     const { brokersPerMachine = 1 } = kind;
-    const portsByNode = (): number[][] => IDS.map(() => consecutivePorts(brokersPerMachine));
-    const [ports, controllerPorts] = [portsByNode(), freePorts(IDS.length)];
+    const ids = IDS.slice(0, kind.nodes);
+    const portsByNode = (): number[][] => ids.map(() => consecutivePorts(brokersPerMachine));
+    const [ports, controllerPorts] = [portsByNode(), freePorts(ids.length)];
     const tlsPorts = "ssl.keystore.location" in kind.properties ? portsByNode() : [];
     const nodes = await Promise.all(
-      IDS.map(async (id, index) => {
+      ids.map(async (id, index) => {
+        const mountPoint = kind.mountPoints?.[index];
+        const data = mountPoint === undefined ? join(dir, String(id)) : join(mountPoint, basename(dir));
         const file = join(dir, `${id}.properties`);
         const port = ports[index]![0]!;
         const tls = tlsPorts.length === 0 ? "" : `,SSL://127.0.0.1:${tlsPorts[index]![0]}`;
@@ -114,14 +125,15 @@ export class Trio extends BenchCluster {
             Object.entries({
               "process.roles": "broker,controller",
               "node.id": String(id),
-              "controller.quorum.voters": IDS.slice(0, kind.voters)
+              "controller.quorum.voters": ids
+                .slice(0, kind.voters)
                 .map((voter, at) => `${voter}@127.0.0.1:${controllerPorts[at]}`)
                 .join(),
               "controller.listener.names": "CONTROLLER",
               listeners: `PLAINTEXT://127.0.0.1:${port},CONTROLLER://127.0.0.1:${controllerPorts[index]}${tls}`,
               "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL",
-              "log.dirs": directories.map((name) => join(dir, String(id), name)).join(),
-              "min.insync.replicas": "2",
+              "log.dirs": directories.map((name) => join(data, name)).join(),
+              "min.insync.replicas": String(Math.min(2, ids.length)),
               "auto.create.topics.enable": "false",
               "auto.leader.rebalance.enable": "false",
               // With a longer delay, the warm-up fills the disk.
@@ -155,7 +167,7 @@ export class Trio extends BenchCluster {
 
   /** Returns the next node, wrapping around. */
   after({ id }: TrioNode): TrioNode {
-    return this.nodes[id % IDS.length]!;
+    return this.nodes[id % this.nodes.length]!;
   }
 
   async activeController(): Promise<TrioNode> {
@@ -166,16 +178,36 @@ export class Trio extends BenchCluster {
 
   /** Creates a topic with leaders spread evenly over the nodes. Retries until the topic exists. */
   async spread(name: string, partitions: number, { port } = this.leader): Promise<void> {
+    await this.#assign(port, name, partitions, (partition) => partition);
+  }
+
+  /** As `spread`, but the first node leads every partition. */
+  async concentrate(name: string, partitions: number): Promise<void> {
+    await this.#assign(this.leader.port, name, partitions, () => 0);
+  }
+
+  async #assign(
+    port: number,
+    name: string,
+    partitions: number,
+    leaderOf: (partition: number) => number,
+  ): Promise<void> {
+    const { nodes } = this;
     const assignments = Array.from({ length: partitions }, (_, partitionIndex) => ({
       partitionIndex,
-      brokerIds: IDS.map((_id, at) => IDS[(partitionIndex + at) % IDS.length]!),
+      brokerIds: nodes.map((_node, at) => nodes[(leaderOf(partitionIndex) + at) % nodes.length]!.id),
     }));
     await this.#create(port, { name, numPartitions: -1, replicationFactor: -1, assignments });
   }
 
-  /** Creates a topic with three replicas, which the cluster places. Retries until the topic exists. */
+  /** Creates a topic with as many replicas as nodes, which the cluster places. Retries until the topic exists. */
   async place(name: string, numPartitions: number): Promise<void> {
-    await this.#create(this.leader.port, { name, numPartitions, replicationFactor: IDS.length, assignments: [] });
+    await this.#create(this.leader.port, {
+      name,
+      numPartitions,
+      replicationFactor: this.nodes.length,
+      assignments: [],
+    });
   }
 
   async #create(port: number, topic: NewTopic): Promise<void> {
@@ -194,7 +226,7 @@ export class Trio extends BenchCluster {
       await eventually(async () => {
         const { topics } = await ask(port, metadataRequest, metadataResponse, { topics: null });
         const partitions = topics.flatMap((topic) => topic.partitions);
-        if (partitions.some(({ isrNodes }) => isrNodes.length < IDS.length)) return false;
+        if (partitions.some(({ isrNodes }) => isrNodes.length < this.nodes.length)) return false;
         if (partitions.every(({ leaderId, replicaNodes }) => leaderId === replicaNodes[0])) return true;
         await ask(port, electLeadersRequest, electLeadersResponse, { electionType: 0, topicPartitions: null });
         return false;

@@ -16,7 +16,7 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
-/** Runs Kafka's clients for clients.ts. Input lines are "start" with tab-separated settings, "begin" and "end". */
+/** Runs Kafka's clients for clients.ts. An input line is "start" with tab-separated settings, or a word of `main`. */
 public class Workload {
   private static final long WAIT_MS_MAX = 90_000;
   /** Compressed loads cut their values from this, because one repeated value would compress to nearly nothing. */
@@ -30,7 +30,10 @@ public class Workload {
   private final Latencies arrivals = new Latencies();
   private final AtomicInteger errors = new AtomicInteger();
   private final CountDownLatch firstAck = new CountDownLatch(1);
+  private final AtomicInteger acknowledged = new AtomicInteger();
+  private final CountDownLatch begun = new CountDownLatch(1);
   private CountDownLatch connected;
+  private volatile boolean paused;
   private volatile boolean running = true;
   private volatile boolean measuring;
   private long beganAt;
@@ -47,6 +50,8 @@ public class Workload {
     for (String line; (line = input.readLine()) != null; ) {
       String reply = "ok";
       switch (line) {
+        case "acknowledged" -> reply = load.acknowledged.toString();
+        case "pause" -> load.paused = true;
         case "begin" -> load.begin();
         case "end" -> reply = load.end();
         default -> {
@@ -96,6 +101,8 @@ public class Workload {
   private void begin() {
     beganAt = System.nanoTime();
     measuring = true;
+    paused = false;
+    begun.countDown();
   }
 
   private String end() throws Exception {
@@ -138,6 +145,7 @@ public class Workload {
     connected.countDown();
     var source = new Source(producer);
     while (running) {
+      source.shiftSchedule(awaitEndOfPause());
       if (perTransaction == 0) {
         source.send();
       } else {
@@ -159,6 +167,7 @@ public class Workload {
     connected.countDown();
     long beganAt = System.nanoTime();
     for (int count = 0; running; count++) {
+      beganAt += awaitEndOfPause();
       long dueAt = beganAt + count * 1_000_000_000L / number("light", 0);
       while (dueAt > System.nanoTime()) LockSupport.parkNanos(dueAt - System.nanoTime());
       int partition = count % (number("partitions", 1) / 2);
@@ -169,8 +178,21 @@ public class Workload {
     producer.close(Duration.ofMillis(100));
   }
 
+  /** Returns how long it waited. */
+  private long awaitEndOfPause() {
+    if (!paused) return 0;
+    long pausedAt = System.nanoTime();
+    try {
+      begun.await();
+    } catch (InterruptedException error) {
+      throw new IllegalStateException(error);
+    }
+    return System.nanoTime() - pausedAt;
+  }
+
   private void acknowledged(Latencies latencies, long sentAt, Exception error) {
     if (!running) return;
+    if (error == null) acknowledged.incrementAndGet();
     if (error != null) errors.incrementAndGet();
     else if (measuring) latencies.addSince(sentAt);
     else firstAck.countDown();
@@ -217,6 +239,10 @@ public class Workload {
       Integer partition = firstPartition == 0 ? null : firstPartition + random.nextInt(firstPartition);
       producer.send(
           new ProducerRecord<>(topic, partition, key, value), (metadata, error) -> acknowledged(acks, sentAt, error));
+    }
+
+    void shiftSchedule(long nanos) {
+      dueAt += nanos;
     }
 
     private long awaitTurn() {

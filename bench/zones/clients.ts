@@ -17,7 +17,11 @@ export interface ClientFigures {
   readonly endToEndP99Ms?: number;
 }
 
-interface RunningLoad {
+export interface RunningLoad {
+  /** The records that have been acknowledged since the start. */
+  acknowledged(): Promise<number>;
+  /** Stops sending until `begin`, with the connections open. */
+  pause(): Promise<void>;
   /** Starts the measured window. */
   begin(): Promise<void>;
   /** Ends the window and the load. */
@@ -44,6 +48,8 @@ export function javaClient(libs: string): Client {
     const buffers = path === "packets" ? ["send.buffer.bytes=-1", "receive.buffer.bytes=-1"] : [];
     await ask("start", ...job, ...buffers, ...settings.split(" "), ...(isTls ? TLS : []));
     return {
+      acknowledged: async () => Number(await ask("acknowledged")),
+      pause: async () => void (await ask("pause")),
       begin: async () => void (await ask("begin")),
       end: async () => JSON.parse(await ask("end")) as ClientFigures,
     };
@@ -66,6 +72,8 @@ export function rdkafkaClient(executable: string): Client {
     await program.waitFor(/ [1-9]\d* delivered.*\n/, TIMEOUT_MS);
     let first = status();
     return {
+      acknowledged: async () => status().delivered,
+      pause: () => Promise.reject(new Error("rdkafka_performance cannot pause")),
       begin: async () => void (first = status()),
       end: async () => {
         if (program.hasExited) throw new Error(`rdkafka_performance exited:\n${program.output.slice(-2_000)}`);

@@ -28,6 +28,8 @@ export class Network {
       this.#delay = path === "direct" ? null : await (path === "proxy" ? this.#startProxy() : this.#startDevice());
       // Last, because followers see the proxy's connections close only while their addresses are translated.
       if (this.#path === "proxy") await this.#redirect("-D");
+      if (this.#path === "packets")
+        await ip([...this.#packetRules("del"), "rule add pref 0 lookup local", "rule del pref 2"]);
       this.#path = path;
     }
     this.check();
@@ -61,18 +63,25 @@ export class Network {
     for (const [name, value] of Object.entries({ route_localnet: "1", accept_local: "1", rp_filter: "0" })) {
       for (const scope of ["all", DEVICE]) writeFileSync(`/proc/sys/net/ipv4/conf/${scope}/${name}`, value);
     }
-    const selectors = this.#ports.flatMap((port) => [`sport ${port}`, `dport ${port}`]);
-    const commands = [
+    await ip([
       `link set ${DEVICE} mtu 9000 txqueuelen 10000 up`,
       `route add 127.0.0.1 dev ${DEVICE} src 127.0.0.1 table ${TABLE}`,
-      ...selectors.map((selector) => `rule add pref 1 iif lo ipproto tcp ${selector} lookup ${TABLE}`),
+      ...this.#packetRules("add"),
       // The table of local addresses must come after these rules.
       "rule add pref 2 lookup local",
       "rule del pref 0",
-    ];
-    await mustRun(["ip", "-batch", "-"], { input: `${commands.join("\n")}\n` });
+    ]);
     return device;
   }
+
+  #packetRules(action: "add" | "del"): string[] {
+    const selectors = this.#ports.flatMap((port) => [`sport ${port}`, `dport ${port}`]);
+    return selectors.map((selector) => `rule ${action} pref 1 iif lo ipproto tcp ${selector} lookup ${TABLE}`);
+  }
+}
+
+async function ip(commands: readonly string[]): Promise<void> {
+  await mustRun(["ip", "-batch", "-"], { input: `${commands.join("\n")}\n` });
 }
 
 async function startDelay(command: readonly string[]): Promise<Program> {

@@ -3,10 +3,10 @@ import { parseArgs } from "node:util";
 import { UsageError } from "../../engine/core/model/errors.ts";
 import { WORKLOADS, parseRows } from "./rows.ts";
 import type { Row } from "./rows.ts";
-import { parseSides } from "./sides.ts";
+import { isKafka, parseSides } from "./sides.ts";
 import type { Timing } from "./slice.ts";
 
-const USAGE = `bun bench/run.ts zones [WORKLOAD@RTT_MS[:tls][:packets][:limited|:capped]...] [options]
+const USAGE = `bun bench/run.ts zones [WORKLOAD@RTT_MS[:VARIANT...]...] [options]
   without rows       every workload at 2 ms
   workloads          ${[...WORKLOADS.keys()].join(" ")}
   @0                 plain loopback
@@ -14,13 +14,21 @@ const USAGE = `bun bench/run.ts zones [WORKLOAD@RTT_MS[:tls][:packets][:limited|
   :packets           delay packets below TCP, where socket buffers count, instead of bytes in a proxy
   :limited           each broker thread gets only a share of a core; needs root and cgroup v1
   :capped            as :limited, and each machine gets only --machine-cores such shares
+  :one               one node instead of three
+  :leader            node 1 leads every partition
+  :idleN             the load pauses for N seconds, and the first second after that is measured
+  :gp3 :small :fast  each node has a simulated cloud volume with ext4; needs root and /dev/fuse
+  :weak              as :gp3, but node 3's volume drops to 30 MiB/s after the lead
+  :xfs               XFS on those volumes
+  :1/N               those volumes have only that share of their bytes and requests per second
   --sides A,B,...    millrace, os, two-brokers, four-brokers, kafka, kafka-tuned, or the path of a checkout
                      (default millrace,kafka,kafka-tuned); ratios are the first side divided by each other side
                      kafka:NETWORK:IO:FETCHERS is the cluster of the side kafka with these thread counts
   --rounds N         slices of each side in a row (default 3)
   --seconds N        measured time of a slice (default 5), after --lead N unmeasured seconds (default 1.5)
+  --settle N         unmeasured seconds after a volume has turned weak (default 10)
   --warm-kafka N     most seconds of warm-up for each Kafka side (default 600)
-  --warm-millrace N  the same for each other side (default 60)
+  --warm-millrace N  the same for each other side (default 60; on volumes without a Kafka side, 6)
   --tls              TLS in every row, for clients and for replication
   --threads          Millrace uses its network and I/O threads, as it does under load with spare cores
   --fetching         Millrace's followers fetch, as they do while they catch up, instead of streaming
@@ -61,8 +69,9 @@ function parseOptions(): Options {
       rounds: { type: "string", default: "3" },
       seconds: { type: "string", default: "5" },
       lead: { type: "string", default: "1.5" },
+      settle: { type: "string", default: "10" },
       "warm-kafka": { type: "string", default: "600" },
-      "warm-millrace": { type: "string", default: "60" },
+      "warm-millrace": { type: "string" },
       tls: { type: "boolean", default: false },
       threads: { type: "boolean", default: false },
       fetching: { type: "boolean", default: false },
@@ -83,12 +92,17 @@ function parseOptions(): Options {
     throw new UsageError(`--${name} ${values[name]}: give a number of at least ${min}`);
   };
   if (values.idle !== undefined && positionals.length > 0) throw new UsageError("--idle takes no rows");
+  const rows = values.idle === undefined ? parseRows(positionals, values.tls) : [];
+  const sides = parseSides(values.sides);
+  // Where the volume is the bound, the last optimizations of the JIT change little.
+  values["warm-millrace"] ??= rows.every(({ volume }) => volume !== null) && !sides.some(isKafka) ? "6" : "60";
   return {
-    rows: values.idle === undefined ? parseRows(positionals, values.tls) : [],
-    sides: parseSides(values.sides),
+    rows,
+    sides,
     rounds: Math.ceil(number("rounds", 1)),
     seconds: number("seconds", 0.5),
     leadSeconds: number("lead", 0),
+    settleSeconds: number("settle", 0),
     warmKafkaSeconds: number("warm-kafka", 0),
     warmMillraceSeconds: number("warm-millrace", 0),
     isAllTls: values.tls,

@@ -6,10 +6,12 @@ import { ratioOf } from "../pairs.ts";
 import type { Path, Row } from "./rows.ts";
 import { PROJECTED_CORES } from "./slice.ts";
 import type { Sample } from "./slice.ts";
-import { JIT_PERCENT_MAX } from "./warm_up.ts";
+import { volumeResultOf, volumesText } from "./volume_report.ts";
+import type { VolumeResult } from "./volume_report.ts";
+import { jitPercentMax } from "./warm_up.ts";
 import type { WarmUp } from "./warm_up.ts";
 
-type Metric = Exclude<keyof Sample, "errors">;
+type Metric = Exclude<keyof Sample, "errors" | "volumes" | "settling">;
 
 const LABELS: Readonly<Record<Metric, string>> = {
   recordsPerSecond: "records/s",
@@ -42,7 +44,7 @@ const PATH_TEXTS: Readonly<Record<Path, string>> = {
   direct: "plain loopback",
 };
 
-export const LEGEND = `Three nodes, replication factor 3, acks=all, min.insync.replicas=2. Millrace fsyncs; os and Kafka do not.
+export const LEGEND = `acks=all; on three nodes, replication factor 3 and min.insync.replicas=2. Millrace fsyncs; os and Kafka do not.
 Medians; latency in ms. CPU-us, loop-us and busiest-us (per record) and JIT% (of one core) are sums over the nodes.
 projected-MB/s is not measured: it is what those CPU times would allow with ${PROJECTED_CORES} cores per node.
 A ratio is followed by its range over the rounds.`;
@@ -61,6 +63,7 @@ interface SideResult {
   readonly isWarm: boolean;
   /** The first side divided by this one. */
   readonly ratios: Readonly<Record<string, Ratio>>;
+  readonly onVolumes?: VolumeResult;
 }
 
 export interface RowResult extends Row {
@@ -75,10 +78,11 @@ export function resultOf(row: Row, names: readonly string[], taken: readonly (re
       METRICS.map((metric) => [metric, median(valuesOf(samples, metric).filter(Number.isFinite))]),
     ),
     errors: samples.reduce((sum, { errors }) => sum + errors, 0),
-    isWarm: median(valuesOf(samples, "jitPercent")) <= JIT_PERCENT_MAX,
+    isWarm: median(valuesOf(samples, "jitPercent")) <= jitPercentMax(row),
     ratios: Object.fromEntries(
       COMPARED.map((metric) => [metric, ratioWithRange(valuesOf(taken[0]!, metric), valuesOf(samples, metric))]),
     ),
+    ...(row.volume !== null && { onVolumes: volumeResultOf(row, samples) }),
   }));
   return { ...row, sides };
 }
@@ -92,7 +96,8 @@ function ratioWithRange(ours: readonly number[], theirs: readonly number[]): Rat
   return { median: ratioOf(ours, theirs).median, min: Math.min(...rounds), max: Math.max(...rounds) };
 }
 
-export function rowText({ isCapped, isLimited, isTls, path, sides, title }: RowResult): string {
+export function rowText(row: RowResult): string {
+  const { isCapped, isLimited, isTls, path, sides, title } = row;
   const figures = tableText(
     ["side", ...Object.values(LABELS), "errors"],
     sides.map(({ errors, medians, name }) => [name, ...METRICS.map((key) => shortNumber(medians[key]!)), `${errors}`]),
@@ -104,14 +109,15 @@ export function rowText({ isCapped, isLimited, isTls, path, sides, title }: RowR
   const warnings = sides
     .filter(({ isWarm }) => !isWarm)
     .map(
-      ({ name, samples }) => `${name} is NOT WARM: ${curveText(samples, "jitPercent")} (limit ${JIT_PERCENT_MAX})\n`,
+      ({ name, samples }) => `${name} is NOT WARM: ${curveText(samples, "jitPercent")} (limit ${jitPercentMax(row)})\n`,
     );
   const stalls = sides
     .filter(({ samples }) => samples.some(({ recordsPerSecond }) => recordsPerSecond === 0))
     .map(({ name }) => `${name} STALLED: a slice without any ack is missing from its latency and CPU figures\n`);
   const limit = isLimited ? `; limited threads${isCapped ? " and machines" : ""} stand in for more cores` : "";
   const head = `${title} (${PATH_TEXTS[path]}${isTls ? ", TLS" : ""}${limit})\n`;
-  return [head, figures, sides.length > 1 ? ratios : "", ...warnings, ...stalls].join("");
+  const volumes = row.volume === null ? "" : volumesText(sides.map(({ name, onVolumes }) => [name, onVolumes!]));
+  return [head, figures, volumes, sides.length > 1 ? ratios : "", ...warnings, ...stalls].join("");
 }
 
 function ratioText(ratio: Ratio): string {

@@ -1,5 +1,7 @@
 /** The workloads, and the syntax that selects them. */
 import { UsageError } from "../../engine/core/model/errors.ts";
+import { VOLUME_KINDS } from "./volume_kinds.ts";
+import type { VolumeChoice } from "./volume_kinds.ts";
 
 export interface Workload {
   readonly client: "java" | "librdkafka";
@@ -12,6 +14,7 @@ export interface Workload {
 const USUAL = { client: "java", partitions: 6, recordBytes: 1024, settings: "" } as const;
 const BULK = { ...USUAL, recordBytes: 10_240, settings: "batch.size=1000000 linger.ms=10" };
 const KEYED = { ...USUAL, partitions: 100, settings: "keys=1 producers=4 linger.ms=1" };
+const STEADY_BULK = { ...USUAL, partitions: 30, recordBytes: 10_240 };
 
 export const WORKLOADS: ReadonlyMap<string, Workload> = new Map<string, Workload>([
   ["defaults", USUAL],
@@ -26,10 +29,19 @@ export const WORKLOADS: ReadonlyMap<string, Workload> = new Map<string, Workload
   ["keyed-zstd", { ...KEYED, settings: `${KEYED.settings} compression.type=zstd` }],
   ["steady", { ...USUAL, settings: "rate=200 producers=2 consumers=1 linger.ms=0" }],
   ["steady-keyed", { ...USUAL, partitions: 100, settings: "keys=1 rate=4000 producers=4 consumers=2 linger.ms=1" }],
+  ["many", { ...USUAL, partitions: 30, settings: "keys=1 producers=16" }],
+  ["steady-2", { ...USUAL, partitions: 30, settings: "keys=1 rate=2000 producers=4 linger.ms=0" }],
+  ["steady-30", { ...STEADY_BULK, settings: "keys=1 rate=3000 producers=4 consumers=1" }],
+  ["steady-100", { ...STEADY_BULK, settings: "keys=1 rate=10000 producers=4 consumers=1" }],
   ["transactions", { ...USUAL, settings: "transaction=10 keys=1 linger.ms=0" }],
   // The tool sets linger.ms to 1000; 5 is the library's default.
   ["rdkafka", { ...USUAL, client: "librdkafka", settings: "linger.ms=5" }],
 ]);
+
+/** In records per second. Infinity if the producers send as fast as they can. */
+export function offeredRate({ settings }: Workload): number {
+  return Number(/\brate=(\d+)/.exec(settings)?.[1] ?? Infinity);
+}
 
 /** In the order in which rows run: a follower's open connection cannot be moved into the proxy. */
 const PATHS = ["proxy", "packets", "direct"] as const;
@@ -46,6 +58,13 @@ export interface Row {
   readonly isLimited: boolean;
   /** Each machine also has only a few such cores. */
   readonly isCapped: boolean;
+  readonly nodes: 1 | 3;
+  /** Null: the machine's own disk. */
+  readonly volume: VolumeChoice | null;
+  /** Node 1 leads every partition, and the others only follow. */
+  readonly hasOneLeader: boolean;
+  /** If not 0, the load pauses this long, and the burst after the pause is measured. */
+  readonly idleSeconds: number;
 }
 
 /** Returns the rows in the order in which they must run. */
@@ -55,15 +74,55 @@ export function parseRows(texts: readonly string[], isAllTls: boolean): Row[] {
     .toSorted((one, other) => PATHS.indexOf(one.path) - PATHS.indexOf(other.path));
 }
 
+/** Groups the rows that the same brokers can serve: those with equal node counts and file systems. */
+export function setupsOf(rows: readonly Row[]): Row[][] {
+  return [...Map.groupBy(rows, ({ nodes, volume }) => `${nodes} ${volume?.fileSystem}`).values()];
+}
+
+const KINDS = Object.keys(VOLUME_KINDS) as VolumeChoice["kind"][];
+const SUFFIX = String.raw`tls|packets|limited|capped|one|leader|idle[1-9]\d*|${KINDS.join("|")}|xfs|1/[1-9]\d?`;
+const ROW = new RegExp(String.raw`^([a-z\d-]+)@(\d{1,3}(?:\.\d+)?)((?::(?:${SUFFIX}))*)$`);
+
 function parseRow(title: string, isAllTls: boolean): Row {
-  const [, name = "", rtt, suffixes = ""] =
-    /^([a-z\d-]+)@(\d{1,3}(?:\.\d+)?)((?::tls|:packets|:limited|:capped)*)$/.exec(title) ?? [];
+  const [, name = "", rtt, suffixText = ""] = ROW.exec(title) ?? [];
   const workload = WORKLOADS.get(name);
-  if (workload === undefined) throw new UsageError(`${title}: write WORKLOAD@RTT_MS[:tls][:packets][:limited|:capped]`);
+  if (workload === undefined) throw new UsageError(`${title}: write WORKLOAD@RTT_MS[:VARIANT...]`);
+  const suffixes = suffixText.split(":");
   const rttMs = Number(rtt);
   const usualPath = rttMs === 0 ? "direct" : "proxy";
-  const path = suffixes.includes(":packets") ? "packets" : usualPath;
-  const isTls = isAllTls || suffixes.includes(":tls");
-  const isCapped = suffixes.includes(":capped");
-  return { title, name, workload, rttMs, path, isTls, isLimited: isCapped || suffixes.includes(":limited"), isCapped };
+  const isCapped = suffixes.includes("capped");
+  const row: Row = {
+    title,
+    name,
+    workload,
+    rttMs,
+    path: suffixes.includes("packets") ? "packets" : usualPath,
+    isTls: isAllTls || suffixes.includes("tls"),
+    isLimited: isCapped || suffixes.includes("limited"),
+    isCapped,
+    nodes: suffixes.includes("one") ? 1 : 3,
+    volume: parseVolume(title, suffixes),
+    hasOneLeader: suffixes.includes("leader"),
+    idleSeconds: numberAfter("idle", suffixes) ?? 0,
+  };
+  if (row.volume?.kind === "weak" && (row.nodes === 1 || row.idleSeconds > 0)) {
+    throw new UsageError(`${title}: a weak volume is one of three under load, so leave out :one and :idle`);
+  }
+  if (workload.client !== "java" && row.idleSeconds > 0) {
+    throw new UsageError(`${title}: only the Java workloads can pause for :idle`);
+  }
+  return row;
+}
+
+function parseVolume(title: string, suffixes: readonly string[]): VolumeChoice | null {
+  const kinds = KINDS.filter((kind) => suffixes.includes(kind));
+  const [isXfs, divisor] = [suffixes.includes("xfs"), numberAfter("1/", suffixes)];
+  if (kinds.length === 1) return { kind: kinds[0]!, fileSystem: isXfs ? "xfs" : "ext4", divisor: divisor ?? 1 };
+  if (kinds.length === 0 && !isXfs && divisor === null) return null;
+  throw new UsageError(`${title}: name one volume of :${KINDS.join(", :")}`);
+}
+
+function numberAfter(prefix: string, suffixes: readonly string[]): number | null {
+  const suffix = suffixes.find((one) => one.startsWith(prefix));
+  return suffix === undefined ? null : Number(suffix.slice(prefix.length));
 }

@@ -2,11 +2,13 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { SystemMachineWatch } from "../../engine/tools/bench/machine_watch.ts";
+import { processTree } from "../../engine/tools/bench/process_tree.ts";
 import { UsageError } from "../../engine/core/model/errors.ts";
 import { certificatePath } from "../../test/support/certificates.ts";
 import { deleteTopic } from "../load/admin.ts";
 import { kafkaKind, launchedKind } from "../nodes/kinds.ts";
 import { Trio } from "../nodes/trio.ts";
+import type { Kind } from "../nodes/trio.ts";
 import { KEYS } from "../security/sides.ts";
 import type { Properties } from "../security/sides.ts";
 import { DEFAULT_THREADS, changeThreads, threadCountsOf } from "./kafka_threads.ts";
@@ -14,8 +16,8 @@ import type { ThreadCounts } from "./kafka_threads.ts";
 import { pidsOf, processesOf } from "./processes.ts";
 import type { MachineProcesses } from "./processes.ts";
 import type { Row } from "./rows.ts";
+import { MIB } from "./volume_kinds.ts";
 
-const MIB = 2 ** 20;
 /** For each replica. A larger topic is replaced, which bounds disk use and spares the writeback of its data. */
 const TOPIC_BYTES_MAX = 128 * MIB;
 
@@ -94,27 +96,37 @@ export async function formatSides(
   return sides;
 }
 
+interface ClusterOptions extends Pick<Kind, "nodes" | "mountPoints"> {
+  readonly hasThreads?: boolean;
+  readonly isFetching?: boolean;
+  readonly isLimited?: boolean;
+}
+
+function topicKey({ hasOneLeader, workload }: Row): string {
+  return `${workload.partitions} ${hasOneLeader}`;
+}
+
 export class Cluster {
   readonly name: string;
   readonly properties: Properties;
   machines: readonly MachineProcesses[] = [];
   readonly #trio: Trio;
-  /** By partition count. */
-  readonly #topics = new Map<number, { readonly name: string; bytes: number }>();
+  /** By `topicKey`. */
+  readonly #topics = new Map<string, { readonly name: string; bytes: number }>();
   #topicCount = 0;
   #kafkaThreads: ThreadCounts = DEFAULT_THREADS;
 
   static async format(
     name: string,
     tls: keyof typeof TLS_PROPERTIES,
-    { hasThreads = false, isFetching = false, isLimited = false } = {},
+    { hasThreads = false, isFetching = false, isLimited = false, mountPoints = [], nodes = 3 }: ClusterOptions = {},
   ): Promise<Cluster> {
     const kind = await (isKafka(name) ? kafkaKind() : launchedKind(launcherOf(name)));
     const threads = hasThreads && !isKafka(name) ? THREADS : NO_THREADS;
     const properties = {
-      "offsets.topic.replication.factor": "3",
-      "transaction.state.log.replication.factor": "3",
-      "transaction.state.log.min.isr": "2",
+      "offsets.topic.replication.factor": String(nodes),
+      "transaction.state.log.replication.factor": String(nodes),
+      "transaction.state.log.min.isr": String(Math.min(2, nodes)),
       ...threads.properties,
       ...(isFetching && !isKafka(name) && { "replica.stream.enable": "false" }),
       // A limited thread's pauses are many times longer, so brokers would seem sick, and acks need fewer replicas.
@@ -123,6 +135,8 @@ export class Cluster {
     };
     const trio = await Trio.format({
       ...kind,
+      nodes,
+      mountPoints,
       brokersPerMachine: BROKERS_PER_MACHINE[name] ?? 1,
       environment: threads.environment,
       properties: { ...properties, ...TLS_PROPERTIES[tls] },
@@ -152,12 +166,16 @@ export class Cluster {
 
   async start(): Promise<void> {
     await this.#trio.makeWhole();
-    const machine = new SystemMachineWatch();
     this.machines = this.#trio.nodes.map(({ pid }) => processesOf(pid, BROKERS_PER_MACHINE[this.name] ?? 1));
-    // A broker outlives its killed launcher for a moment, and would write while its directory is being removed.
-    process.prependListener("exit", () => {
-      for (const pid of this.pids) if (machine.commandLine(pid).includes(this.#trio.dir)) process.kill(pid, "SIGKILL");
-    });
+  }
+
+  /** Also during a start. Synchronous, so that an exit handler can call it before the directories are removed. */
+  kill(): void {
+    const machine = new SystemMachineWatch();
+    // A broker would outlive its killed launcher for a moment.
+    for (const pid of this.#trio.nodes.flatMap((node) => (node.isRunning ? processTree(node.pid) : []))) {
+      if (machine.commandLine(pid).includes(this.#trio.dir)) process.kill(pid, "SIGKILL");
+    }
   }
 
   /** Applies the thread counts of one of the sides that share this cluster. */
@@ -169,29 +187,29 @@ export class Cluster {
   }
 
   /** Returns the row's topic once all ISRs are full and the preferred replicas lead. */
-  async topicFor({ workload: { partitions } }: Row): Promise<string> {
+  async topicFor(row: Row): Promise<string> {
+    const [key, { partitions }] = [topicKey(row), row.workload];
     // A broker that its supervisor has restarted would run without a limit, and uncounted.
     const dead = this.machines.findIndex((machine) => pidsOf(machine).some((pid) => !existsSync(`/proc/${pid}`)));
     if (dead >= 0) {
       const { id, log } = this.#trio.nodes[dead]!;
       throw new Error(`${this.name}: a process of node ${id} exited\n${log.slice(-2_000)}`);
     }
-    if (!this.#topics.has(partitions)) {
+    if (!this.#topics.has(key)) {
       const name = `load-${this.#topicCount++}`;
-      await this.#trio.place(name, partitions);
-      this.#topics.set(partitions, { name, bytes: 0 });
+      await (row.hasOneLeader ? this.#trio.concentrate(name, partitions) : this.#trio.place(name, partitions));
+      this.#topics.set(key, { name, bytes: 0 });
     }
     await this.#trio.makeWhole();
-    return this.#topics.get(partitions)!.name;
+    return this.#topics.get(key)!.name;
   }
 
   async noteWritten(row: Row, records: number): Promise<void> {
-    const { partitions, recordBytes } = row.workload;
-    const topic = this.#topics.get(partitions)!;
-    topic.bytes += records * recordBytes;
+    const topic = this.#topics.get(topicKey(row))!;
+    topic.bytes += records * row.workload.recordBytes;
     if (topic.bytes <= TOPIC_BYTES_MAX) return;
     await deleteTopic(this.#trio.leader.port, topic.name);
-    this.#topics.delete(partitions);
+    this.#topics.delete(topicKey(row));
     await this.topicFor(row);
   }
 }

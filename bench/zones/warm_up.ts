@@ -3,9 +3,7 @@ import { COMPILING_SHARE_MAX } from "../load/warming.ts";
 import type { Row } from "./rows.ts";
 import type { Sample, Timing } from "./slice.ts";
 
-/** The limit of the single-node benchmarks, for each of three nodes. */
-export const JIT_PERCENT_MAX = 3 * (100 * COMPILING_SHARE_MAX);
-const SLICE_SECONDS_MAX = 8;
+export const SLICE_SECONDS_MAX = 8;
 /** Short slices let even a short warm-up run each workload about this often. */
 const PASSES = 3;
 /** The compilers pause between bursts, so one quiet slice proves little. */
@@ -16,6 +14,11 @@ export interface WarmUp {
   readonly seconds: number;
   /** By workload, in the order taken. */
   readonly curves: Readonly<Record<string, readonly Sample[]>>;
+}
+
+/** The limit of the single-node benchmarks, for each node. */
+export function jitPercentMax({ nodes }: Row): number {
+  return nodes * (100 * COMPILING_SHARE_MAX);
 }
 
 export async function warmUp(
@@ -32,9 +35,9 @@ export async function warmUp(
   let quietSlices = 0;
   for (let slice = 0; quietSlices < quietWanted && elapsed() < secondsMax; slice++) {
     const [title, row] = loads[slice % loads.length]!;
-    const sample = await measure({ ...row, title }, { leadSeconds: 0, seconds });
+    const sample = await measure({ ...row, title, idleSeconds: 0 }, { leadSeconds: 0, seconds });
     (curves[title] ??= []).push(sample);
-    quietSlices = sample.jitPercent <= JIT_PERCENT_MAX ? quietSlices + 1 : 0;
+    quietSlices = sample.jitPercent <= jitPercentMax(row) ? quietSlices + 1 : 0;
   }
   return { isWarm: quietSlices === quietWanted, seconds: elapsed(), curves };
 }

@@ -27,13 +27,13 @@ export function whyNoPowerCuts(): string | null {
   return whyNoLoopDevices() ?? (hasProgram("mkfs.xfs") ? null : "no mkfs.xfs on this machine (package xfsprogs)");
 }
 
-function mustRunNow(...command: string[]): void {
+export function mustRunNow(...command: string[]): void {
   const result = Bun.spawnSync(command);
   if (!result.success) throw new Error(`${command.join(" ")}: ${result.stderr.toString()}`);
 }
 
 /** Whoever looks at every mount, as udev and monitors do, may hold it for a moment. */
-function unmount(mountPoint: string): void {
+export function unmount(mountPoint: string): void {
   for (let tries = 1; !Bun.spawnSync(["umount", mountPoint]).success; tries++) {
     if (tries === UNMOUNT_TRIES) mustRunNow("umount", mountPoint); // says why not
     Bun.sleepSync(100);

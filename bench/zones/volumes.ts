@@ -1,0 +1,60 @@
+/** The simulated volumes of a setup: one for each node, shared by the sides, of which only one has load at a time. */
+import { CloudVolume } from "../../test/support/programs/cloud_volume.ts";
+import type { VolumeCounters, VolumeLimits } from "../../test/support/programs/cloud_volume.ts";
+import { offeredRate } from "./rows.ts";
+import type { Row } from "./rows.ts";
+import type { Timing } from "./slice.ts";
+import { MIB, limitsOf } from "./volume_kinds.ts";
+import { SLICE_SECONDS_MAX } from "./warm_up.ts";
+
+/** For the file system, and for each side's journal, metadata and topics that are too small to be replaced. */
+const SPARE_MIB = 512;
+/** More than a Java client sends on a machine that it shares with the brokers. */
+const LOAD_BYTES_PER_SECOND_MAX = 500 * MIB;
+
+/** Enough for the longest slice and no more, because touching the memory takes most of the start. */
+export function volumeMib(rows: readonly Row[], sides: number, timing: Timing): number {
+  const sliceBytes = rows.map(({ volume, workload }) => {
+    const settleSeconds = volume!.kind === "weak" ? (timing.settleSeconds ?? 0) : 0;
+    const seconds = Math.max(SLICE_SECONDS_MAX, timing.leadSeconds + settleSeconds + timing.seconds);
+    const offered = offeredRate(workload) * workload.recordBytes;
+    return seconds * Math.min(offered, limitsOf(volume!).bytesPerSecond, LOAD_BYTES_PER_SECOND_MAX);
+  });
+  return Math.ceil(Math.max(...sliceBytes) / MIB) + SPARE_MIB * (1 + sides);
+}
+
+/** Empty for rows on the machine's own disk. */
+export class Volumes {
+  /** By node. */
+  limits: readonly VolumeLimits[] = [];
+  readonly #volumes: readonly CloudVolume[];
+
+  /** The rows are those of one setup. */
+  static async make(rows: readonly Row[], sides: number, timing: Timing): Promise<Volumes> {
+    const [row] = rows;
+    if (row === undefined || row.volume === null) return new Volumes([]);
+    const [{ fileSystem }, mib] = [row.volume, volumeMib(rows, sides, timing)];
+    return new Volumes(await Promise.all(Array.from({ length: row.nodes }, () => CloudVolume.make(fileSystem, mib))));
+  }
+
+  private constructor(volumes: readonly CloudVolume[]) {
+    this.#volumes = volumes;
+  }
+
+  get mountPoints(): string[] {
+    return this.#volumes.map(({ mountPoint }) => mountPoint);
+  }
+
+  counters(): VolumeCounters[] {
+    return this.#volumes.map((volume) => volume.counters());
+  }
+
+  async limitFor({ nodes, volume }: Row, { isLastWeak = false } = {}): Promise<void> {
+    this.limits = this.#volumes.map((_, at) => limitsOf(volume!, isLastWeak && at === nodes - 1));
+    await Promise.all(this.#volumes.map((one, at) => one.limit(this.limits[at]!)));
+  }
+
+  remove(): void {
+    for (const volume of this.#volumes) volume.remove();
+  }
+}
