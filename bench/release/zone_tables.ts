@@ -1,6 +1,7 @@
 /** The manual's tables of three-node clusters with a round trip. */
 import { shortNumber } from "../../engine/tools/shell/units.ts";
 import { markdownTable } from "../table.ts";
+import { ratioText } from "../zones/report.ts";
 import type { RowResult } from "../zones/report.ts";
 
 export interface Zones {
@@ -29,7 +30,7 @@ const SIDE_TITLES: Readonly<Record<string, string>> = {
   "kafka-tuned": "Tuned Kafka",
 };
 
-type SideResult = RowResult["sides"][number];
+export type SideResult = RowResult["sides"][number];
 
 /** A row at a fixed rate is judged by its latency, and any other by its throughput. */
 export function isLatencyRow({ workload }: RowResult): boolean {
@@ -63,16 +64,18 @@ export function ratioToKafka(row: RowResult): SideResult["ratios"][string] {
 export function zonesTable({ rows }: Zones): string {
   const sides = rows[0]!.sides.map(({ name }) => SIDE_TITLES[name] ?? `\`${name}\``);
   const cells = rows.map((row) => {
-    const { max, median, min } = ratioToKafka(row);
     const load = ZONE_ROWS[row.title];
     return [
       `\`${row.title}\`${load === undefined ? "" : `: ${load}`}`,
       ...row.sides.map((side) => figureText(row, side)),
-      `${median.toFixed(2)} (${min.toFixed(2)}-${max.toFixed(2)})`,
+      ratioText(ratioToKafka(row)),
       betterKafka(row).ratios["cpuMicrosPerRecord"]!.median.toFixed(2),
     ];
   });
-  const table = markdownTable(["MB/s", ...sides, "Ratio (range)", "CPU ratio"], cells);
+  return withWarmUpNote(markdownTable(["MB/s", ...sides, "Ratio (range)", "CPU ratio"], cells), rows);
+}
+
+export function withWarmUpNote(table: string, rows: readonly RowResult[]): string {
   const isWarm = rows.every((row) => row.sides.every((side) => side.isWarm));
   return isWarm ? table : `${table}\n\n\\* The JIT compilers still used over 5% of a core on each node.`;
 }

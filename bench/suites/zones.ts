@@ -58,7 +58,7 @@ interface Setup {
 async function withSetup(own: readonly Row[], use: (setup: Setup) => Promise<void>): Promise<void> {
   const clientTls = own.some(({ isTls }) => isTls) ? "clients" : "none";
   const isLimited = own.some((row) => row.isLimited);
-  const volumes = await Volumes.make(own, options.sides.length, options);
+  const volumes = await Volumes.make(own, options);
   const placement = { nodes: own[0]?.nodes ?? 3, mountPoints: volumes.mountPoints };
   const sides = await formatSides(options.sides, (name) => {
     tell(`formatting ${name}`);
@@ -113,6 +113,7 @@ async function measureRows(setup: Setup, own: readonly Row[]): Promise<void> {
     setup.warmUps.set(cluster, warmed);
     print(warmUpText(name, warmed));
   }
+  await setup.volumes.untilTouched();
   for (const row of own) {
     results.push(await measureRow(setup, row));
     print(rowText(results.at(-1)!));

@@ -1,7 +1,7 @@
 /** The command line of the suite zones. */
 import { parseArgs } from "node:util";
 import { UsageError } from "../../engine/core/model/errors.ts";
-import { WORKLOADS, parseRows } from "./rows.ts";
+import { WORKLOADS, parseRows, workloadCount } from "./rows.ts";
 import type { Row } from "./rows.ts";
 import { isKafka, parseSides } from "./sides.ts";
 import type { Timing } from "./slice.ts";
@@ -28,7 +28,7 @@ const USAGE = `bun bench/run.ts zones [WORKLOAD@RTT_MS[:VARIANT...]...] [options
   --seconds N        measured time of a slice (default 5), after --lead N unmeasured seconds (default 1.5)
   --settle N         unmeasured seconds after a volume has turned weak (default 10)
   --warm-kafka N     most seconds of warm-up for each Kafka side (default 600)
-  --warm-millrace N  the same for each other side (default 60; on volumes without a Kafka side, 6)
+  --warm-millrace N  the same for each other side (default 60; on volumes without a Kafka side, 6 per workload)
   --tls              TLS in every row, for clients and for replication
   --threads          Millrace uses its network and I/O threads, as it does under load with spare cores
   --fetching         Millrace's followers fetch, as they do while they catch up, instead of streaming
@@ -95,7 +95,8 @@ function parseOptions(): Options {
   const rows = values.idle === undefined ? parseRows(positionals, values.tls) : [];
   const sides = parseSides(values.sides);
   // Where the volume is the bound, the last optimizations of the JIT change little.
-  values["warm-millrace"] ??= rows.every(({ volume }) => volume !== null) && !sides.some(isKafka) ? "6" : "60";
+  const isBrief = rows.every(({ volume }) => volume !== null) && !sides.some(isKafka);
+  values["warm-millrace"] ??= String(isBrief ? 6 * workloadCount(rows) : 60);
   return {
     rows,
     sides,

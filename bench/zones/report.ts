@@ -120,7 +120,7 @@ export function rowText(row: RowResult): string {
   return [head, figures, volumes, sides.length > 1 ? ratios : "", ...warnings, ...stalls].join("");
 }
 
-function ratioText(ratio: Ratio): string {
+export function ratioText(ratio: Ratio): string {
   if (!Number.isFinite(ratio.median)) return "-";
   return `${ratio.median.toFixed(2)} (${ratio.min.toFixed(2)}-${ratio.max.toFixed(2)})`;
 }

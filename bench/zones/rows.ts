@@ -74,6 +74,10 @@ export function parseRows(texts: readonly string[], isAllTls: boolean): Row[] {
     .toSorted((one, other) => PATHS.indexOf(one.path) - PATHS.indexOf(other.path));
 }
 
+export function workloadCount(rows: readonly Row[]): number {
+  return new Set(rows.map(({ name }) => name)).size;
+}
+
 /** Groups the rows that the same brokers can serve: those with equal node counts and file systems. */
 export function setupsOf(rows: readonly Row[]): Row[][] {
   return [...Map.groupBy(rows, ({ nodes, volume }) => `${nodes} ${volume?.fileSystem}`).values()];

@@ -52,8 +52,9 @@ export interface Observed {
 
 export function boundOf(workload: Workload, { idlePercent, recordsPerSecond, volumes }: Observed): Bound {
   if (recordsPerSecond >= CARRIED_SHARE_MIN * offeredRate(workload)) return "load";
-  const bytes = Math.max(...volumes.map(({ bytesPercent }) => bytesPercent));
-  const requests = Math.max(...volumes.map(({ requestsPercent }) => requestsPercent));
-  if (Math.max(bytes, requests) >= SATURATED_PERCENT) return bytes >= requests ? "bytes" : "requests";
-  return idlePercent < IDLE_PERCENT_MIN ? "CPUs" : "latency";
+  const saturated = volumes.filter((one) => Math.max(one.bytesPercent, one.requestsPercent) >= SATURATED_PERCENT);
+  // A follower that has left the ISR saturates its volume without holding anybody up.
+  if (idlePercent < IDLE_PERCENT_MIN && saturated.length < volumes.length) return "CPUs";
+  if (saturated.length === 0) return "latency";
+  return saturated.some(({ bytesPercent, requestsPercent }) => bytesPercent >= requestsPercent) ? "bytes" : "requests";
 }

@@ -10,6 +10,7 @@
 #include <fcntl.h>
 #include <linux/fuse.h>
 #include <poll.h>
+#include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -202,12 +203,23 @@ static void read_limits(void) {
   printf("limits %d\n", ++changes);
 }
 
-/* On a virtual machine the first touch of a page is slow, and would count as the volume's latency. */
+/* On a virtual machine the first touch of a page is slow, and would count as the volume's latency. Adding zero
+ * atomically keeps what the main thread writes meanwhile. */
+static void *touch_contents(void *unused) {
+  for (long at = 0; at < volume_bytes; at += PAGE_BYTES) {
+    __atomic_fetch_add((volatile char *)contents + at, 0, __ATOMIC_RELAXED);
+  }
+  puts("touched");
+  return NULL;
+}
+
 static void allocate_contents(void) {
   contents = mmap(NULL, volume_bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   require(contents != MAP_FAILED, "mmap");
   madvise(contents, volume_bytes, MADV_HUGEPAGE);
-  for (long at = 0; at < volume_bytes; at += PAGE_BYTES) ((volatile char *)contents)[at] = 0;
+  pthread_t toucher;
+  errno = pthread_create(&toucher, NULL, touch_contents, NULL);
+  require(errno == 0, "pthread_create");
 }
 
 static void mount_over(const char *path) {
@@ -233,11 +245,11 @@ int main(int argc, char **argv) {
   errno = EINVAL;
   require(argc == 3 && atol(argv[2]) > 0, "usage: volume_server FILE MIB");
   volume_bytes = atol(argv[2]) << 20;
+  setvbuf(stdin, NULL, _IONBF, 0); /* poll cannot see buffered lines */
+  setvbuf(stdout, NULL, _IOLBF, 0);
   allocate_contents();
   behave_like_hardware();
   mount_over(argv[1]);
-  setvbuf(stdin, NULL, _IONBF, 0); /* poll cannot see buffered lines */
-  setvbuf(stdout, NULL, _IOLBF, 0);
   puts("ready");
   for (;;) {
     long wait_ns = complete_due_transfers();

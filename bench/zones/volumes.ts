@@ -1,26 +1,34 @@
 /** The simulated volumes of a setup: one for each node, shared by the sides, of which only one has load at a time. */
 import { CloudVolume } from "../../test/support/programs/cloud_volume.ts";
 import type { VolumeCounters, VolumeLimits } from "../../test/support/programs/cloud_volume.ts";
-import { offeredRate } from "./rows.ts";
+import type { Options } from "./options.ts";
+import { offeredRate, workloadCount } from "./rows.ts";
 import type { Row } from "./rows.ts";
-import type { Timing } from "./slice.ts";
+import { isKafka } from "./sides.ts";
 import { MIB, limitsOf } from "./volume_kinds.ts";
-import { SLICE_SECONDS_MAX } from "./warm_up.ts";
+import { warmUpSliceSeconds } from "./warm_up.ts";
 
 /** For the file system, and for each side's journal, metadata and topics that are too small to be replaced. */
 const SPARE_MIB = 512;
 /** More than a Java client sends on a machine that it shares with the brokers. */
 const LOAD_BYTES_PER_SECOND_MAX = 500 * MIB;
 
+type Plan = Pick<
+  Options,
+  "sides" | "leadSeconds" | "settleSeconds" | "seconds" | "warmKafkaSeconds" | "warmMillraceSeconds"
+>;
+
 /** Enough for the longest slice and no more, because touching the memory takes most of the start. */
-export function volumeMib(rows: readonly Row[], sides: number, timing: Timing): number {
+export function volumeMib(rows: readonly Row[], plan: Plan): number {
+  const warmSeconds = plan.sides.map((side) => (isKafka(side) ? plan.warmKafkaSeconds : plan.warmMillraceSeconds));
+  const warmSliceSeconds = warmUpSliceSeconds(Math.max(...warmSeconds) / workloadCount(rows));
   const sliceBytes = rows.map(({ volume, workload }) => {
-    const settleSeconds = volume!.kind === "weak" ? (timing.settleSeconds ?? 0) : 0;
-    const seconds = Math.max(SLICE_SECONDS_MAX, timing.leadSeconds + settleSeconds + timing.seconds);
+    const settleSeconds = volume!.kind === "weak" ? (plan.settleSeconds ?? 0) : 0;
+    const seconds = Math.max(warmSliceSeconds, plan.leadSeconds + settleSeconds + plan.seconds);
     const offered = offeredRate(workload) * workload.recordBytes;
     return seconds * Math.min(offered, limitsOf(volume!).bytesPerSecond, LOAD_BYTES_PER_SECOND_MAX);
   });
-  return Math.ceil(Math.max(...sliceBytes) / MIB) + SPARE_MIB * (1 + sides);
+  return Math.ceil(Math.max(...sliceBytes) / MIB) + SPARE_MIB * (1 + plan.sides.length);
 }
 
 /** Empty for rows on the machine's own disk. */
@@ -30,10 +38,10 @@ export class Volumes {
   readonly #volumes: readonly CloudVolume[];
 
   /** The rows are those of one setup. */
-  static async make(rows: readonly Row[], sides: number, timing: Timing): Promise<Volumes> {
+  static async make(rows: readonly Row[], plan: Plan): Promise<Volumes> {
     const [row] = rows;
     if (row === undefined || row.volume === null) return new Volumes([]);
-    const [{ fileSystem }, mib] = [row.volume, volumeMib(rows, sides, timing)];
+    const [{ fileSystem }, mib] = [row.volume, volumeMib(rows, plan)];
     return new Volumes(await Promise.all(Array.from({ length: row.nodes }, () => CloudVolume.make(fileSystem, mib))));
   }
 
@@ -43,6 +51,10 @@ export class Volumes {
 
   get mountPoints(): string[] {
     return this.#volumes.map(({ mountPoint }) => mountPoint);
+  }
+
+  async untilTouched(): Promise<void> {
+    await Promise.all(this.#volumes.map((volume) => volume.untilTouched()));
   }
 
   counters(): VolumeCounters[] {

@@ -3,7 +3,7 @@ import { COMPILING_SHARE_MAX } from "../load/warming.ts";
 import type { Row } from "./rows.ts";
 import type { Sample, Timing } from "./slice.ts";
 
-export const SLICE_SECONDS_MAX = 8;
+const SLICE_SECONDS_MAX = 8;
 /** Short slices let even a short warm-up run each workload about this often. */
 const PASSES = 3;
 /** The compilers pause between bursts, so one quiet slice proves little. */
@@ -21,13 +21,17 @@ export function jitPercentMax({ nodes }: Row): number {
   return nodes * (100 * COMPILING_SHARE_MAX);
 }
 
+export function warmUpSliceSeconds(secondsPerWorkload: number): number {
+  return Math.max(1, Math.min(SLICE_SECONDS_MAX, secondsPerWorkload / PASSES));
+}
+
 export async function warmUp(
   rows: readonly Row[],
   secondsMax: number,
   measure: (row: Row, timing: Timing) => Promise<Sample>,
 ): Promise<WarmUp> {
   const loads = [...new Map(rows.map((row) => [row.isTls ? `${row.name}:tls` : row.name, row]))];
-  const seconds = Math.max(1, Math.min(SLICE_SECONDS_MAX, secondsMax / PASSES / loads.length));
+  const seconds = warmUpSliceSeconds(secondsMax / loads.length);
   const startedAt = performance.now();
   const elapsed = (): number => (performance.now() - startedAt) / 1_000;
   const curves: Record<string, Sample[]> = {};

@@ -48,7 +48,7 @@ export interface VolumeCounters {
 export function whyNoCloudVolumes(fileSystem: FileSystem): string | null {
   const missing = [`mkfs.${fileSystem}`, "cc"].find((program) => !hasProgram(program));
   if (missing !== undefined) return `no ${missing} on this machine`;
-  if (!existsSync("/sys/class/bdi") || !existsSync("/dev/fuse")) return "no /dev/fuse or /sys on this machine";
+  if (!existsSync("/dev/fuse")) return "no /dev/fuse on this machine";
   return whyNoLoopDevices();
 }
 
@@ -90,6 +90,11 @@ export class CloudVolume {
     });
     // Before the handler that kills all programs, because unmounting needs the server.
     process.prependListener("exit", this.#removeAtExit);
+  }
+
+  /** Until then, a write to a new part of the volume can take longer than its limits say. */
+  async untilTouched(): Promise<void> {
+    await this.#server.waitFor(/^touched/m, RESPONSE_MS_MAX);
   }
 
   /** Requests that have already arrived keep their times. */
