@@ -33,6 +33,7 @@ export const WORKLOADS: ReadonlyMap<string, Workload> = new Map<string, Workload
   ["steady-2", { ...USUAL, partitions: 30, settings: "keys=1 rate=2000 producers=4 linger.ms=0" }],
   ["steady-30", { ...STEADY_BULK, settings: "keys=1 rate=3000 producers=4 consumers=1" }],
   ["steady-100", { ...STEADY_BULK, settings: "keys=1 rate=10000 producers=4 consumers=1" }],
+  ["bulk-100", { ...STEADY_BULK, settings: `${BULK.settings} keys=1 rate=10000` }],
   ["transactions", { ...USUAL, settings: "transaction=10 keys=1 linger.ms=0" }],
   // The tool sets linger.ms to 1000; 5 is the library's default.
   ["rdkafka", { ...USUAL, client: "librdkafka", settings: "linger.ms=5" }],

@@ -9,6 +9,8 @@ const SATURATED_PERCENT = 90;
 /** Threads that wait for each other leave gaps, so CPUs hold the rate down before they are fully busy. */
 const IDLE_PERCENT_MIN = 15;
 const CARRIED_SHARE_MIN = 0.97;
+/** With a later median ack, the records that are acknowledged come out of a backlog. */
+const CARRIED_ACK_MS_MAX = 1_000;
 
 /** Of one node. Every node stores every record, and only the values count as bytes of records. */
 export interface VolumeFigures {
@@ -46,12 +48,13 @@ export type Bound = "load" | "bytes" | "requests" | "CPUs" | "latency";
 
 export interface Observed {
   readonly recordsPerSecond: number;
+  readonly ackP50Ms: number;
   readonly idlePercent: number;
   readonly volumes: readonly Pick<VolumeFigures, "bytesPercent" | "requestsPercent">[];
 }
 
-export function boundOf(workload: Workload, { idlePercent, recordsPerSecond, volumes }: Observed): Bound {
-  if (recordsPerSecond >= CARRIED_SHARE_MIN * offeredRate(workload)) return "load";
+export function boundOf(workload: Workload, { ackP50Ms, idlePercent, recordsPerSecond, volumes }: Observed): Bound {
+  if (recordsPerSecond >= CARRIED_SHARE_MIN * offeredRate(workload) && ackP50Ms <= CARRIED_ACK_MS_MAX) return "load";
   const saturated = volumes.filter((one) => Math.max(one.bytesPercent, one.requestsPercent) >= SATURATED_PERCENT);
   // A follower that has left the ISR saturates its volume without holding anybody up.
   if (idlePercent < IDLE_PERCENT_MIN && saturated.length < volumes.length) return "CPUs";

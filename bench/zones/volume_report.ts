@@ -37,8 +37,14 @@ export function volumeResultOf({ workload }: Row, samples: readonly Sample[]): V
   }));
   const idlePercent = medianOf(({ busyPercent, stealPercent }) => Math.max(0, 100 - busyPercent - stealPercent));
   const recordsPerSecond = medianOf((sample) => sample.recordsPerSecond);
+  const ackP50Ms = medianOf((sample) => sample.ackP50Ms ?? Number.NaN);
   const settling = (samples[0]!.settling ?? []).map((_, second) => medianOf((sample) => sample.settling![second]!));
-  return { volumes, idlePercent, bound: boundOf(workload, { recordsPerSecond, idlePercent, volumes }), settling };
+  return {
+    volumes,
+    idlePercent,
+    bound: boundOf(workload, { recordsPerSecond, ackP50Ms, idlePercent, volumes }),
+    settling,
+  };
 }
 
 export function volumesText(sides: readonly (readonly [name: string, result: VolumeResult])[]): string {
@@ -57,7 +63,9 @@ export function volumesText(sides: readonly (readonly [name: string, result: Vol
     settling.length > 0
       ? `${name}, MB/s in each second with a weak volume: ${settling.map(shortNumber).join(" ")}\n`
       : "",
-    bound === "CPUs" ? `${name} is BOUND BY THE CPUS, not by the volume: scale the volume down, as with :1/3\n` : "",
+    bound === "CPUs"
+      ? `${name} is BOUND BY THE CPUS, not by the volume: warm it up longer, or scale the volume down with :1/3\n`
+      : "",
   ]);
   return [table, ...notes].join("");
 }

@@ -91,13 +91,21 @@ test.each([
   ["latency", "keyed", 1_990, 50, [[70, 10]]],
 ] as const)("the bound is %s", (bound, name, recordsPerSecond, idlePercent, percents) => {
   const volumes = percents.map(([bytesPercent, requestsPercent]) => ({ bytesPercent, requestsPercent }));
-  expect(boundOf(rowOf(`${name}@0`).workload, { recordsPerSecond, idlePercent, volumes })).toBe(bound);
+  expect(boundOf(rowOf(`${name}@0`).workload, { recordsPerSecond, ackP50Ms: 2, idlePercent, volumes })).toBe(bound);
+});
+
+test("the offered rate does not count as carried behind a backlog", () => {
+  const observed = { recordsPerSecond: 3_000, idlePercent: 50, volumes: [{ bytesPercent: 100, requestsPercent: 0 }] };
+  const { workload } = rowOf("steady-30@0:gp3");
+  expect([20, 7_000].map((ackP50Ms) => boundOf(workload, { ...observed, ackP50Ms }))).toEqual(["load", "bytes"]);
 });
 
 test("one saturated volume of three is the bound only while the CPUs have room", () => {
   const volumes = [30, 30, 100].map((bytesPercent) => ({ bytesPercent, requestsPercent: 0 }));
   const { workload } = rowOf("steady-100@0:weak");
-  const bounds = [60, 5].map((idlePercent) => boundOf(workload, { recordsPerSecond: 5_000, idlePercent, volumes }));
+  const bounds = [60, 5].map((idlePercent) =>
+    boundOf(workload, { recordsPerSecond: 5_000, ackP50Ms: 2, idlePercent, volumes }),
+  );
   expect(bounds).toEqual(["bytes", "CPUs"]);
 });
 
