@@ -13,7 +13,7 @@ const FLAGS = ["-O3", "-march=native", "-pthread", "-Wall", "-Wno-unused-functio
 
 export type Program =
   | "produce" | "fetch" | "fdatasync" | "touch_memory" | "evict" | "generator"
-  | "tls_generator" | "tls_handshakes" | "delay_packets" | "volume_server";
+  | "tls_generator" | "tls_handshakes" | "delay_packets" | "volume_server" | "reserve_memory";
 
 export function cacheDir(): string {
   const root = process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache");

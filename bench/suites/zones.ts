@@ -10,6 +10,7 @@ import type { Properties } from "../security/sides.ts";
 import { javaClient, rdkafkaClient } from "../zones/clients.ts";
 import { idleMemoryOf, idleMemoryText } from "../zones/idle_memory.ts";
 import type { IdleMemory } from "../zones/idle_memory.ts";
+import { reserveMemory } from "../zones/memory_reserve.ts";
 import { Network } from "../zones/network.ts";
 import { readOptions } from "../zones/options.ts";
 import { LEGEND, resultOf, rowText, samplesText, warmUpText } from "../zones/report.ts";
@@ -93,7 +94,9 @@ async function measureRow(setup: Setup, row: Row): Promise<RowResult> {
   const taken = await inRounds(setup.sides, options, async (side, round) => {
     // One side's dirty pages must not slow the next side's fsyncs.
     await mustRun(["sync", "--file-system", tmpdir(), ...setup.volumes.mountPoints]);
-    touchMib(row.nodes * (peakMegabytes.get(row.name) ?? 0) * (options.leadSeconds + options.seconds));
+    const peak = peakMegabytes.get(row.name) ?? 0;
+    await using reserve = row.volume === null ? null : await reserveMemory(row, options, peak);
+    if (reserve === null) touchMib(row.nodes * peak * (options.leadSeconds + options.seconds));
     return measure(setup, `round ${round + 1} of ${options.rounds}`, side, row, options);
   });
   return resultOf(row, options.sides, taken);

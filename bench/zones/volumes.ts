@@ -5,6 +5,7 @@ import type { Options } from "./options.ts";
 import { offeredRate, workloadCount } from "./rows.ts";
 import type { Row } from "./rows.ts";
 import { isKafka } from "./sides.ts";
+import type { Timing } from "./slice.ts";
 import { MIB, limitsOf } from "./volume_kinds.ts";
 import { warmUpSliceSeconds } from "./warm_up.ts";
 
@@ -18,13 +19,18 @@ type Plan = Pick<
   "sides" | "leadSeconds" | "settleSeconds" | "seconds" | "warmKafkaSeconds" | "warmMillraceSeconds"
 >;
 
+/** Of a measured slice. */
+export function loadSeconds({ volume }: Row, { leadSeconds, seconds, settleSeconds = 0 }: Timing): number {
+  return leadSeconds + (volume?.kind === "weak" ? settleSeconds : 0) + seconds;
+}
+
 /** Enough for the longest slice and no more, because touching the memory takes most of the start. */
 export function volumeMib(rows: readonly Row[], plan: Plan): number {
   const warmSeconds = plan.sides.map((side) => (isKafka(side) ? plan.warmKafkaSeconds : plan.warmMillraceSeconds));
   const warmSliceSeconds = warmUpSliceSeconds(Math.max(...warmSeconds) / workloadCount(rows));
-  const sliceBytes = rows.map(({ volume, workload }) => {
-    const settleSeconds = volume!.kind === "weak" ? (plan.settleSeconds ?? 0) : 0;
-    const seconds = Math.max(warmSliceSeconds, plan.leadSeconds + settleSeconds + plan.seconds);
+  const sliceBytes = rows.map((row) => {
+    const { volume, workload } = row;
+    const seconds = Math.max(warmSliceSeconds, loadSeconds(row, plan));
     const offered = offeredRate(workload) * workload.recordBytes;
     return seconds * Math.min(offered, limitsOf(volume!).bytesPerSecond, LOAD_BYTES_PER_SECOND_MAX);
   });
