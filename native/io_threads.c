@@ -15,7 +15,8 @@
 
 enum {
   IO_WRITE, IO_SYNC, IO_SCAN, IO_OPEN, IO_CLOSE, IO_MAKE_DIRECTORY, IO_RENAME, IO_UNLINK, IO_STAT,
-  IO_FREE_BYTES, IO_TRUNCATE, IO_ALLOCATE, IO_SYNC_FILE_SYSTEM, IO_UNPACK, IO_SYNC_TOGETHER
+  IO_FREE_BYTES, IO_TRUNCATE, IO_ALLOCATE, IO_SYNC_FILE_SYSTEM, IO_UNPACK, IO_SYNC_TOGETHER,
+  IO_WRITE_BACK
 };
 
 #if HAS_THREADS
@@ -187,6 +188,10 @@ static i64 run_io_job(const struct io_threads *shared, struct io_job *job, u8 *r
   case IO_SYNC_TOGETHER:
     began = read_clock();
     return timed(job, began, sync_together((const i32 *)pieces[0].bytes, length));
+  case IO_WRITE_BACK:
+    began = read_clock();
+    flags = SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
+    return timed(job, began, call(SYS_SYNC_FILE_RANGE, fd, position, length, flags, 0, 0));
   case IO_SCAN: return scan_rows((struct scan_row *)pieces[0].bytes, position, flags, &shared->tables, room);
   case IO_OPEN: return call(SYS_OPENAT, AT_FDCWD, path, flags | O_CLOEXEC, FILE_MODE, 0, 0);
   case IO_CLOSE: return (i64)mr_close(fd);

@@ -31,6 +31,7 @@ const JOB_BYTES = 4096;
  *   SYNC            fd, and to write first: pages and their work, `length` zeros, position -> 0, or the write's errno;
  *                   out: milliseconds
  *   SYNC_TOGETHER   a piece with `length` descriptors -> 0; out: milliseconds
+ *   WRITE_BACK      fd, position, length -> 0; out: milliseconds
  *   SCAN            a ScanList of `position` batches and `length` bytes, flags -> 0
  *   OPEN            path, flags -> descriptor
  *   RENAME          two paths
@@ -57,6 +58,7 @@ export const JobKind = {
   SYNC_FILE_SYSTEM: 12,
   UNPACK: 13,
   SYNC_TOGETHER: 14,
+  WRITE_BACK: 15,
 } as const;
 export type JobKind = (typeof JobKind)[keyof typeof JobKind];
 
@@ -84,6 +86,8 @@ export interface DirectWrite {
   /** The number of zeros to write after `pages`, up to DIRECT_ZERO_BYTES_MAX. */
   readonly zeroBytes: number;
   readonly position: number;
+  /** The file has never been written there, so the file system commits too. */
+  readonly grows?: boolean;
   /** Absent: the pages are complete. */
   readonly work?: PageWork;
 }
@@ -204,6 +208,12 @@ export class IoThreads {
     new Int32Array(table.buffer).set(fds);
     const isTaken = this.#sync({ kind: JobKind.SYNC_TOGETHER, length: fds.length, pieces: [table] }, done);
     assert(isTaken, "a round without a sync thread");
+  }
+
+  /** Waits until the range has been written to the device, which does not make it durable. Requires `hasSyncThread`. */
+  writeBack(fd: number, position: number, length: number, done: SyncDone): void {
+    const isTaken = this.#sync({ kind: JobKind.WRITE_BACK, fd, position, length }, done);
+    assert(isTaken, "a writeback without a sync thread");
   }
 
   #sync(job: IoJob, done: SyncDone): boolean {

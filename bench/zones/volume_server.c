@@ -4,7 +4,10 @@
  * Requests run concurrently, and each takes the same latency once two budgets, of bytes and of requests, have paid
  * for it. There is no write cache, so a flush costs nothing.
  *
- * It starts without limits. A line "LATENCY_MICROS BYTES_PER_SECOND REQUESTS_PER_SECOND" on standard input sets them. */
+ * It starts without limits. A line "LATENCY_MICROS BYTES_PER_SECOND REQUESTS_PER_SECOND" on standard input sets them.
+ *
+ * After a line "power cuts", the line "cut" keeps a copy of the data that lacks a random half of the writes in flight,
+ * and "restore" goes back to that copy. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -52,10 +55,13 @@ struct transfer {
   long offset;
   uint32_t size;
   int is_write;
+  /* The bytes that a write has replaced, if the power may be cut. */
+  char *replaced;
 };
 
 static int fuse;
 static char *contents;
+static char *after_cut;
 static long volume_bytes;
 
 static long latency_ns;
@@ -105,10 +111,11 @@ static void begin_transfer(uint64_t id, long offset, uint32_t size, const void *
   long now = now_ns();
   long requests = (size + REQUEST_BYTES_MAX - 1) / REQUEST_BYTES_MAX;
   long paid_ns = max(spend(&bytes_budget, size, now), spend(&requests_budget, requests, now));
+  char *replaced = data && after_cut ? memcpy(malloc(size), contents + offset, size) : NULL;
   if (data) memcpy(contents + offset, data, size);
   require(arrived - completed < PENDING_MAX, "too many pending requests");
-  pending[arrived++ % PENDING_MAX] =
-    (struct transfer){.id = id, .due_ns = paid_ns + latency_ns, .offset = offset, .size = size, .is_write = !!data};
+  pending[arrived++ % PENDING_MAX] = (struct transfer){
+    .id = id, .due_ns = paid_ns + latency_ns, .offset = offset, .size = size, .is_write = !!data, .replaced = replaced};
 }
 
 /* Returns the time until the next one is due. */
@@ -117,6 +124,7 @@ static long complete_due_transfers(void) {
     const struct transfer *transfer = &pending[completed % PENDING_MAX];
     long left_ns = transfer->due_ns - now_ns();
     if (left_ns > 0) return left_ns;
+    free(transfer->replaced);
     struct fuse_write_out written = {.size = transfer->size};
     if (transfer->is_write) RESPOND(transfer->id, written);
     else respond_with(transfer->id, 0, contents + transfer->offset, transfer->size);
@@ -189,18 +197,33 @@ static void read_request(void) {
   else require(errno == EAGAIN || errno == ENOENT, "reading a request");
 }
 
-/* Exits when the parent has closed the pipe. */
-static void read_limits(void) {
-  static int changes;
-  char line[128];
+static void cut_power(void) {
+  memcpy(after_cut, contents, volume_bytes);
+  for (unsigned long at = arrived; at-- > completed;) {
+    const struct transfer *transfer = &pending[at % PENDING_MAX];
+    if (transfer->replaced && rand() % 2) memcpy(after_cut + transfer->offset, transfer->replaced, transfer->size);
+  }
+}
+
+static void set_limits(const char *line) {
   double micros, bytes, requests;
-  if (!fgets(line, sizeof line, stdin)) exit(0);
   errno = EINVAL;
   require(sscanf(line, "%lf %lf %lf", &micros, &bytes, &requests) == 3 && bytes > 0 && requests > 0, line);
   latency_ns = micros * 1000;
   bytes_budget.ns_per_unit = SECOND_NS / bytes;
   requests_budget.ns_per_unit = SECOND_NS / requests;
-  printf("limits %d\n", ++changes);
+}
+
+/* Exits when the parent has closed the pipe. */
+static void read_command(void) {
+  static int commands;
+  char line[128];
+  if (!fgets(line, sizeof line, stdin)) exit(0);
+  if (strcmp(line, "power cuts\n") == 0) require((after_cut = malloc(volume_bytes)) != NULL, "malloc");
+  else if (strcmp(line, "cut\n") == 0) cut_power();
+  else if (strcmp(line, "restore\n") == 0) memcpy(contents, after_cut, volume_bytes);
+  else set_limits(line);
+  printf("done %d with %lu in flight\n", ++commands, arrived - completed);
 }
 
 /* On a virtual machine the first touch of a page is slow, and would count as the volume's latency. Adding zero
@@ -255,7 +278,7 @@ int main(int argc, char **argv) {
     long wait_ns = complete_due_transfers();
     struct pollfd inputs[] = {{STDIN_FILENO, POLLIN}, {fuse, POLLIN}};
     ppoll(inputs, 2, &(struct timespec){wait_ns / SECOND_NS, wait_ns % SECOND_NS}, NULL);
-    if (inputs[0].revents) read_limits();
+    if (inputs[0].revents) read_command();
     if (inputs[1].revents) read_request();
   }
 }

@@ -242,6 +242,11 @@ export interface DiskFile extends FileReader {
   sync(): Promise<void>;
   syncNow(): void;
   /**
+   * For writes that no response waits for. On a distant volume, sends them to the device in small steps, so that no
+   * sync queues behind many. It leaves fewer than `bytesMin` alone, makes nothing durable, and fails as a sync does.
+   */
+  writeBack(bytesMin: number): Promise<void>;
+  /**
    * `write`, then `sync`, both off the loop and past the page cache where the system allows it. The pages
    * must stay as they are until the promise is settled. Several may run at once, but no other write.
    */

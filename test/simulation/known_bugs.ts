@@ -186,9 +186,9 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     also: [
       {
         // Makes the journal start at the first fsync.
-        file: "engine/storage/journal/journal.ts",
-        right: "if (jobs + this.#ownSyncs < sharingLogsMin) return isLull;",
-        wrong: "return true;",
+        file: "engine/storage/journal/commit_plan.ts",
+        right: 'let route: SyncRoute = "file";',
+        wrong: 'let route: SyncRoute = "journal";',
       },
       {
         // Replay would notice the conflict, and the replica would repair itself.

@@ -1,5 +1,7 @@
 /** Draws the thresholds that switch between code paths, so that a light load takes the paths of a heavy one. */
 import type { Tuning } from "../../engine/cluster/store/tuning.ts";
+import type { JournalSettings } from "../../engine/storage/journal/journal.ts";
+import { VOLUMES } from "../support/simulated/volumes.ts";
 import type { World } from "./world.ts";
 
 const KIB = 1024;
@@ -31,6 +33,8 @@ export function drawTuning(world: World): Tuning {
     pinnedBytesMax: [DEFAULT, DEFAULT, 2 * KIB],
     pieceBytes: [DEFAULT, DEFAULT, 200],
     sweepMs: [DEFAULT, 20, 2_000],
+    roundBytesMin: [0, 0, 100],
+    volume: [DEFAULT, changingVolume(world, 20), changingVolume(world, 2_000), changingVolume(world, 20_000)],
   });
   const thresholds = draw(world, {
     stagedBatchBytesMax: [DEFAULT, 0, 90],
@@ -46,6 +50,21 @@ export function drawTuning(world: World): Tuning {
     journal: { ...start, ...sizes, ...journal },
     logs: { thresholds, ...draw(world, { unrememberedBytesMax: [DEFAULT, DEFAULT, 16 * KIB] }) },
     fetcher: draw(world, { syncWaitMsMax: [DEFAULT, 1] }),
+  };
+}
+
+/** Becomes another kind of volume at random times, at most `stayMsMax` apart, so that the commits change their route. */
+function changingVolume(world: World, stayMsMax: number): NonNullable<JournalSettings["volume"]> {
+  const random = world.random("kind of volume");
+  const kinds = Object.values(VOLUMES);
+  let estimate = VOLUMES.near;
+  let untilMs = 0;
+  return {
+    get estimate() {
+      if (world.time.nowMs < untilMs) return estimate;
+      untilMs = world.time.nowMs + random.below(stayMsMax);
+      return (estimate = kinds[random.below(kinds.length)]!);
+    },
   };
 }
 

@@ -22,6 +22,7 @@ import { PendingSyncs } from "../pending_syncs.ts";
 import { WritePlacement, ioModeOf, processCpuMs } from "../placement.ts";
 import { Volume } from "../volume/volume.ts";
 import { syncTogether } from "./sync_together.ts";
+import { WriteBack } from "./write_back.ts";
 import { DiskThreads } from "./disk_threads.ts";
 import { writeWhole, writeWholeBeside } from "./whole_write.ts";
 import { openLockedFile, unlinkLockedFile } from "./locked_file.ts";
@@ -76,6 +77,7 @@ export class NodeDisk implements Disk {
       writes: new WriteNumbers(),
       pendingSyncs: this.pendingSyncs,
       volume: this.volume,
+      writeBack: new WriteBack(),
       threads: null,
     };
   }

@@ -18,6 +18,7 @@ import type { FaultLatch } from "../disk_fault.ts";
 import type { PendingSyncs } from "../pending_syncs.ts";
 import { commitOf, transferOf } from "../volume/volume.ts";
 import type { Volume } from "../volume/volume.ts";
+import type { WriteBack } from "./write_back.ts";
 import type { DiskThreads } from "./disk_threads.ts";
 import { writeWhole, writeWholeBeside } from "./whole_write.ts";
 import { openDataFile, openDataFileOn } from "./open_data_file.ts";
@@ -53,6 +54,7 @@ export interface FileContext {
   readonly writes: WriteNumbers;
   readonly pendingSyncs: PendingSyncs;
   readonly volume: Volume;
+  readonly writeBack: WriteBack;
   readonly readOnly: boolean;
   /** Null: see Disk.useThreads. */
   threads: DiskThreads | null;
@@ -76,6 +78,7 @@ export class NodeDiskFile implements DiskFile {
   readonly #run = new DirtyRun();
   /** While a thread opens it. */
   #opening: Promise<void> | null = null;
+  #writingBack: Promise<void> | null = null;
   /** How long the file was, and when: at its creation, or when room was last asked for. */
   #pace = NO_PACE;
 
@@ -258,6 +261,20 @@ export class NodeDiskFile implements DiskFile {
     return this.#sync(undefined);
   }
 
+  async writeBack(bytesMin: number): Promise<void> {
+    const context = this.#context;
+    const run = this.#run;
+    if (this.#slot.fd < 0 || run.end - run.start < bytesMin || !context.volume.estimate.isDistant) return;
+    if (this.#writingBack !== null) return this.#writingBack;
+    const fd = this.#pin();
+    try {
+      await (this.#writingBack = context.writeBack.run(context, fd, this.path, run));
+    } finally {
+      this.#writingBack = null;
+      context.descriptors.unpin(this.#slot);
+    }
+  }
+
   writeDurably(write: DirectWrite): Promise<void> {
     this.#slot.noteWrite();
     return this.#sync(write);
@@ -289,7 +306,8 @@ export class NodeDiskFile implements DiskFile {
       const cohort = pendingSyncs.begin(bytes);
       const done = (error: unknown, threadMs?: number): void => {
         pendingSyncs.end(cohort, bytes);
-        volume.end(startedMs, write === undefined ? commitOf([bytes]) : transferOf(bytes + write.zeroBytes), threadMs);
+        const isPlain = write !== undefined && write.grows !== true;
+        volume.end(startedMs, isPlain ? transferOf(bytes) : commitOf([bytes + (write?.zeroBytes ?? 0)]), threadMs);
         pace.end(startedMs, performance.now());
         if (error instanceof WriteFault) {
           descriptors.unpin(slot);

@@ -11,6 +11,12 @@ const SMALL_BYTES_MAX = 64 * 1024;
 const COMMIT_TRIPS = 2;
 /** The requests that a device takes at once, at the least. */
 const QUEUE_DEPTH = 16;
+/** A write is overdue after this many times its duration on the idle volume, and the time a thread waits for a CPU. */
+const OVERDUE_RATIO = 1.5;
+const SCHEDULING_MS = 1;
+/** On full CPUs, the writes to a near drive look late by up to this. A throttle holds them longer. */
+const NEAR_SCHEDULING_MS = 10;
+const NEAR_BYTES_PER_MS = 250_000;
 
 /** What one call asks of the device. */
 export interface VolumeWork {
@@ -36,6 +42,11 @@ export function commitOf(fileBytes: readonly number[]): VolumeWork {
   return { bytes, requests: requests + COMMIT_TRIPS, trips };
 }
 
+function dueMsOf({ bytes, trips }: VolumeWork, { isDistant, latencyMs }: VolumeEstimate): number {
+  const slackMs = isDistant ? SCHEDULING_MS : NEAR_SCHEDULING_MS + bytes / NEAR_BYTES_PER_MS;
+  return OVERDUE_RATIO * trips * latencyMs + slackMs;
+}
+
 type OpenWindow = { -readonly [Key in Exclude<keyof VolumeWindow, "endMs" | "lengthMs">]: VolumeWindow[Key] };
 
 /**
@@ -47,13 +58,14 @@ export class Volume {
   #estimate = UNKNOWN_VOLUME;
   #window = emptyWindow();
   #windowStartMs: number;
-  #countedMs: number;
+  #endedMs = -Infinity;
+  #overdueUntilMs = -Infinity;
   #running = 0;
   #hasOverlap = false;
 
   constructor(nowMs: () => number) {
     this.#nowMs = nowMs;
-    this.#windowStartMs = this.#countedMs = nowMs();
+    this.#windowStartMs = nowMs();
   }
 
   get estimate(): VolumeEstimate {
@@ -69,34 +81,35 @@ export class Volume {
   }
 
   /** `threadMs`: the duration as the thread saw it, which a busy event loop does not lengthen. */
-  end(beganMs: number, { bytes, requests, trips }: VolumeWork, threadMs?: number): void {
-    const nowMs = this.#countBusyTime();
+  end(beganMs: number, work: VolumeWork, threadMs?: number): void {
+    const { bytes, requests, trips } = work;
+    const nowMs = this.#nowMs();
     const tookMs = threadMs ?? nowMs - beganMs;
     const window = this.#window;
     this.#running--;
+    // Of several that were in flight or overdue at once, the time counts once.
+    window.busyMs += Math.min(tookMs, nowMs - this.#endedMs);
+    this.#endedMs = nowMs;
     // An fsync with nothing to write may not reach the device.
     if (bytes === 0) return;
-    window.count++;
     window.bytes += bytes;
     window.requests += requests;
-    window.trips += trips;
-    window.tookMs += tookMs;
+    const overdueMs = tookMs - dueMsOf(work, this.#estimate);
+    if (overdueMs > 0) {
+      window.overdueMs += Math.min(overdueMs, nowMs - this.#overdueUntilMs);
+      this.#overdueUntilMs = nowMs;
+    }
+    if (trips === 1) window.quickestWriteMs = Math.min(window.quickestWriteMs, tookMs);
     window.quickestMs = Math.min(window.quickestMs, tookMs);
     window.hadLoneWrite ||= !this.#hasOverlap && bytes <= SMALL_BYTES_MAX;
     this.#closeIfDue(nowMs);
   }
 
   #advance(): number {
-    const nowMs = this.#countBusyTime();
+    const nowMs = this.#nowMs();
     // The bytes of a write count when it ends, so its time must not go to an earlier window.
     if (this.#running === 0) this.#closeIfDue(nowMs);
     return nowMs;
-  }
-
-  #countBusyTime(): number {
-    const nowMs = this.#nowMs();
-    if (this.#running > 0) this.#window.busyMs += nowMs - this.#countedMs;
-    return (this.#countedMs = nowMs);
   }
 
   #closeIfDue(endMs: number): void {
@@ -109,5 +122,13 @@ export class Volume {
 }
 
 function emptyWindow(): OpenWindow {
-  return { busyMs: 0, count: 0, bytes: 0, requests: 0, tookMs: 0, trips: 0, quickestMs: Infinity, hadLoneWrite: false };
+  return {
+    busyMs: 0,
+    overdueMs: 0,
+    bytes: 0,
+    requests: 0,
+    quickestWriteMs: Infinity,
+    quickestMs: Infinity,
+    hadLoneWrite: false,
+  };
 }

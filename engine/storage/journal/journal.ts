@@ -10,25 +10,21 @@ import type { Problem } from "../../core/model/problem.ts";
 import { JOURNAL_DIRECTORY } from "../log/directory_names.ts";
 import { FileSyncer } from "../segment/syncer.ts";
 import type {
-  AppendedBytes, JointEntry, JointSyncer, Journaled, SyncJob, SyncWaiter, Syncer, TailHolder,
+  AppendedBytes, JointEntry, JointSyncer, Journaled, SyncJob, SyncRequest, SyncWaiter, Syncer, TailHolder,
 } from "../segment/syncer.ts";
 import { JournalBlock, roomForEntry } from "./journal_block.ts";
-import { JournalFile } from "./journal_file.ts";
-import { BLOCK_BYTES_MAX, BLOCK_HEADER_BYTES, JOURNAL_FILES } from "./journal_format.ts";
+import { BLOCK_BYTES_MAX, BLOCK_HEADER_BYTES, PAGE_BYTES, pagesUpTo } from "./journal_format.ts";
+import { JournalPair } from "./journal_pair.ts";
+import { BlockFlight } from "./block_flight.ts";
+import { COMMIT_RULES, firstPlan, planCommit } from "./commit_plan.ts";
+import type { CommitPlan, CommitRules } from "./commit_plan.ts";
+import { RoundTimer } from "./round_timer.ts";
+import type { VolumeEstimate } from "../../io/volume/estimate.ts";
 import { WriteBehind } from "./write_behind.ts";
 import { PINNED_BYTES_MIN } from "../../io/pins.ts";
 import { SYNC_STAGE } from "../../io/disk_fault.ts";
 
-export interface JournalSettings {
-  /** So many logs must want a sync at one time before they share one: fewer sync their own files. */
-  readonly sharingLogsMin: number;
-  /**
-   * So many syncs must they have wanted within `idleMs` before a journal is made, which takes a few itself.
-   * A single one of each will do: a thousand logs that sync their own files are not back within that time.
-   */
-  readonly sharedSyncsMin: number;
-  /** A log that appended more since its last sync syncs its file: the device would take all of it twice. */
-  readonly entryBytesMax: number;
+export interface JournalSettings extends CommitRules {
   /**
    * How much one of the two files holds before the other has its turn. The more, the less often the files of
    * all logs must catch up, and the longer a start after a power loss takes.
@@ -39,7 +35,7 @@ export interface JournalSettings {
    * for which everybody would have to wait (bench/load, "durable-1000p-16").
    */
   readonly fileBytesMax: number;
-  /** After so long without use the journal is removed, and the directory is Kafka's again. */
+  /** After so long without use, the segments catch up. */
   readonly idleMs: number;
   /** Memory for what the segments do not have yet. */
   readonly heldBytesMax: number;
@@ -53,14 +49,12 @@ export interface JournalSettings {
   readonly pieceBytes: number;
   /** How long other processes may have to wait until a segment file has an acknowledged record. */
   readonly sweepMs: number;
-  /** For so long after several logs shared a sync, a single log goes to the journal too. */
-  readonly lullMsMax: number;
+  /** For tests: stands in for what the disk sees of its volume. */
+  readonly volume?: { readonly estimate: VolumeEstimate };
 }
 
 export const JOURNAL_DEFAULTS: JournalSettings = {
-  sharingLogsMin: 3,
-  sharedSyncsMin: 24,
-  entryBytesMax: 128 * 1024,
+  ...COMMIT_RULES,
   fileBytes: 64 << 20,
   fileBytesMax: 256 << 20,
   idleMs: 1_000,
@@ -70,15 +64,11 @@ export const JOURNAL_DEFAULTS: JournalSettings = {
   heldFromBytes: 32 * 1024,
   pieceBytes: 1 << 20,
   sweepMs: 200,
-  lullMsMax: 50,
 };
-
-/** Files that catch up at one time: the threads also serve the journal's own syncs. */
-const SETTLING_AT_ONCE = 2;
 
 /** Joint commits come from an embedded database, whose journal should stay as small as SQLite's. */
 const JOINT_FILE_BYTES = 8 << 20;
-/** What each of its files keeps after so many idle periods. A file that has to grow again slows its commits down. */
+/** What each of its files keeps after so many idle periods. A node's keep their size: growing slows commits down. */
 const IDLE_FILE_BYTES = 1 << 20;
 const IDLE_LOOKS_TO_SHRINK = 5;
 
@@ -93,82 +83,73 @@ export interface JournalOptions {
   readonly sharedSyncMin?: number | undefined;
 }
 
-interface WaitingJob {
-  readonly job: SyncJob;
+/** The job loses its tail if an earlier job of its log leaves the journal. */
+interface WaitingJob extends SyncRequest {
   readonly tail: AppendedBytes;
-  readonly waiter: SyncWaiter;
 }
 
-type BlockEntries = readonly { readonly tail: AppendedBytes }[];
-
-const NO_JOBS: readonly WaitingJob[] = [];
-
 /**
- * Journal: one sync for all logs of a data directory that want one at the same time.
+ * Journal: the Syncer of a data directory whose logs share their syncs. `planCommit` chooses the route.
  *
  *   appended, in memory or in the page cache:          orders-0   orders-1   payments-0
  *   copied into one block, written, synced once:       `------> | block | <------'
  *   acknowledged; later, file by file:                 orders-0   orders-1   payments-0   settled
  *
- * Two files take turns: while one is written, the logs in the other settle, after which it is void. After a
- * crash `replayJournal` writes what the journal has into the files of the logs, before anybody reads them.
+ * After a crash `replayJournal` writes what the journal has into the files of the logs, before anybody reads them.
  *
  * Invariants:
- *  N1  a job is answered "journal" only when a synced block has its bytes, and that file's `logs` its log
+ *  N1  a job is answered "journal" only when its block and all earlier ones are synced, and their file's `logs` has
+ *      its log
  *  N2  a file is void before it is written again, and no log needs it then
- *  N3  its directory exists, durably, before anything is answered "journal"; it goes when nothing is left
+ *  N3  its directory exists, durably, before anything is answered "journal"; it goes at the close
  *  N4  what the journal cannot take (no room, a fault that does not latch) goes to the files
  *  N5  all entries that name a file are of one life of it: no log creates its files before `release`
  *  N6  the entries of a joint commit are in one block, and in their files before their logs settle
  *
- * Owner: one data directory. Concurrency: one block or turn at a time (`#run`). Errors: as a Syncer.
+ * Owner: one data directory. Concurrency: blocks overlap, but no task runs beside one. Errors: as a Syncer.
  */
 export class Journal implements Syncer {
-  readonly journaled: Journaled = { blocks: 0, entries: 0, bytes: 0 };
+  readonly journaled: Journaled = { blocks: 0, entries: 0, bytes: 0, overlapping: 0, rounds: 0 };
   readonly joint: JointSyncer;
   readonly #options: JournalOptions;
   readonly #settings: JournalSettings;
-  readonly #dir: string;
+  readonly #blockBytesMax: number;
   readonly #files: FileSyncer;
   readonly #writeBehind: WriteBehind;
-  readonly #block: JournalBlock;
+  readonly #flight: BlockFlight;
+  readonly #rounds: RoundTimer;
+  #plan: CommitPlan;
   #waiting: WaitingJob[] = [];
-  /** The jobs in the block that is being written. */
-  #writing: BlockEntries = NO_JOBS;
-  #tasks: (() => Promise<void>)[] = [];
-  #isRunning = false;
-  /** Logs that sync their own files now. */
+  readonly #tasks: (() => Promise<void>)[] = [];
+  #isInTask = false;
+  #isAwake = false;
+  /** Logs that have waited here, and sync their own files now. */
   #ownSyncs = 0;
-  /** The file that is written and the one that settles or is void; null while there is no journal. */
-  #pair: { current: JournalFile; other: JournalFile } | null = null;
-  #settling: Promise<void> | null = null;
-  /** The latest removal for idleness. */
-  #removing: Promise<void> | null = null;
-  #generation = 0;
+  #spentBytes = 0;
+  #pair: JournalPair | null = null;
+  /** The latest shrinking for idleness. */
+  #shrinking: Promise<void> | null = null;
   #stopLooking: Cancel | null = null;
   #isUsed = false;
-  /** A joint commit cannot do without the journal, so its files stay while it is idle. */
-  #isKept = false;
   #idleLooks = 0;
   #isClosed = false;
   #isStopped = false;
-  /** Syncs that since then several logs wanted at one time, while there is no journal. */
-  #sharedSyncs = 0;
-  #sharingSinceMs = 0;
-  /** When several logs last wanted a sync at one time. */
-  #sharedMs = 0;
 
   constructor(options: JournalOptions) {
+    const { clock, dir, disk } = options;
+    const settings = { ...JOURNAL_DEFAULTS, ...options.settings };
+    const blockBytesMax = Math.min(BLOCK_BYTES_MAX, settings.fileBytes);
+    const fittingBytes = blockBytesMax - BLOCK_HEADER_BYTES - roomForEntry(0);
+    assert(settings.entryBytesMax <= fittingBytes, "an entry larger than a block", fittingBytes);
     this.#options = options;
-    this.#settings = { ...JOURNAL_DEFAULTS, ...options.settings };
-    const { entryBytesMax, fileBytes } = this.#settings;
-    const blockBytesMax = Math.min(BLOCK_BYTES_MAX, fileBytes);
-    const largest = BLOCK_HEADER_BYTES + roomForEntry(entryBytesMax);
-    assert(largest <= blockBytesMax, "an entry larger than a block", largest, blockBytesMax);
-    this.#block = new JournalBlock(options.dir, blockBytesMax, this.#settings.pinnedFromBytes);
-    this.#writeBehind = new WriteBehind(options.disk, options.clock, this.#settings);
-    this.#dir = `${options.dir}/${JOURNAL_DIRECTORY}`;
-    this.#files = new FileSyncer(options.disk, options.clock, options.sharedSyncMin);
+    this.#settings = { ...settings, distantEntryBytesMax: Math.min(settings.distantEntryBytesMax, fittingBytes) };
+    this.#blockBytesMax = blockBytesMax;
+    this.#plan = firstPlan(this.#settings);
+    const newBlock = (): JournalBlock => new JournalBlock(dir, blockBytesMax, settings.pinnedFromBytes);
+    this.#flight = new BlockFlight(this.journaled, newBlock, this.#dispatch);
+    this.#rounds = new RoundTimer(clock, () => clock.atEndOfTick(this.#dispatch));
+    this.#writeBehind = new WriteBehind(disk, clock, settings);
+    this.#files = new FileSyncer(disk, clock, options.sharedSyncMin);
     this.joint = {
       jointBytesMax: blockBytesMax - BLOCK_HEADER_BYTES,
       commitJointly: (entries) => this.#alone(() => this.#commitJointly(entries)),
@@ -177,95 +158,84 @@ export class Journal implements Syncer {
 
   /** Only in a node that serves: a program that embeds a log finds each of its records in the file. */
   holderFor(from: number, to: number): TailHolder | null {
-    const { entryBytesMax, heldFromBytes } = this.#settings;
-    const isJournaled = this.#pair !== null && to - from <= entryBytesMax;
-    return isJournaled && to >= heldFromBytes && this.#options.disk.hasThreads ? this.#writeBehind : null;
+    const isHeld = !this.#isClosed && to - from <= this.#plan.entryBytesMax && to >= this.#settings.heldFromBytes;
+    return isHeld && this.#options.disk.hasThreads ? this.#writeBehind : null;
   }
 
   problems(): Iterable<Problem> {
     return this.#writeBehind.problems();
   }
 
+  appended(bytes: number): void {
+    this.#rounds.appended(bytes);
+  }
+
   sync(job: SyncJob, waiter: SyncWaiter): void {
-    const { tail } = job;
-    const isForFiles = tail === null || tail.to - tail.from > this.#settings.entryBytesMax;
-    if (isForFiles || this.#isClosed) return this.#files.sync(job, waiter);
-    this.#waiting.push({ job, tail, waiter });
+    if (!this.#isShared(job)) return this.#syncAlone(job, waiter);
+    this.#waiting.push({ job, tail: job.tail!, waiter });
     this.#wake();
   }
 
   async retire(): Promise<void> {
-    await this.#settleOther();
+    await this.#pair?.settleOther();
     await this.#alone(async () => {
-      if (this.#pair === null || this.#pair.current.isVoid) return;
-      await this.#settleOther();
-      this.#turn();
+      if (this.#pair?.current.isVoid === false) await this.#pair.turn();
     });
-    await this.#settleOther();
+    await this.#pair?.settleOther();
   }
 
   release(dir: string): Soon<void> {
-    const pair = this.#pair;
-    if (pair === null) return;
-    const isNamed = pair.current.dirs.has(dir) || pair.other.dirs.has(dir) ||
-      this.#writing.some(({ tail }) => tail.log.journalNote!.dir === dir);
+    const isNamed = this.#pair?.names(dir) === true;
     if (!isNamed) return;
-    if (this.#isStopped) throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, `${this.#options.dir} is closed`);
+    if (this.#isStopped) throw this.#closedError();
     probe("new log waits for its predecessor's journal entries");
     return this.retire().then(() => this.release(dir));
   }
 
   async close(): Promise<void> {
-    this.#isClosed = true;
+    this.#refuseJobs();
     await this.retire();
     await this.#alone(() => this.#remove());
     await this.#files.close();
   }
 
   stop(): Soon<void> {
-    this.#isClosed = true;
     this.#isStopped = true;
     this.#files.stop();
     this.#writeBehind.stop();
+    this.#pair?.stop();
+    this.#refuseJobs();
+    return this.#shrinking?.catch(ignore);
+  }
+
+  #refuseJobs(): void {
+    this.#isClosed = true;
     this.#stopLooking?.();
-    return this.#removing?.catch(ignore);
+    this.#rounds.stopGathering();
+    this.#wake();
   }
 
-  // One thing at a time
+  #closedError(): KafkaError {
+    return new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, `${this.#options.dir} is closed`);
+  }
 
+  // Routes
+
+  #isShared({ tail }: SyncJob): boolean {
+    return tail !== null && tail.to - tail.from <= this.#plan.entryBytesMax && !this.#isClosed;
+  }
+
+  /** Others that are due in this turn of the loop join. */
   #wake(): void {
-    if (this.#isRunning) return;
-    this.#isRunning = true;
-    void this.#run();
+    if (this.#isAwake) return;
+    this.#isAwake = true;
+    void Promise.resolve().then(this.#awake);
   }
 
-  async #run(): Promise<void> {
-    // Others that are due in this turn of the loop join.
-    await null;
-    for (;;) {
-      const task = this.#tasks.shift();
-      const sharing = task === undefined ? this.#shareNext() : null;
-      if (task !== undefined) await task();
-      else if (sharing !== null) {
-        // Who hears of it may want the next sync, which begins at once: answers are sent meanwhile.
-        for (const { waiter } of await sharing) waiter.synced("journal");
-      } else if (this.#tasks.length === 0 && this.#waiting.length === 0) {
-        this.#isRunning = false;
-        return;
-      }
-    }
-  }
-
-  /** Begins the next block. Null: nobody waits, or each for its own files. */
-  #shareNext(): Promise<readonly WaitingJob[]> | null {
-    const count = this.#waiting.length;
-    if (count === 0) return null;
-    if (this.#isWorthSharing(count)) return this.#share();
-    const jobs = this.#waiting;
-    this.#waiting = [];
-    for (const job of jobs) this.#syncAlone(job);
-    return null;
-  }
+  readonly #awake = (): void => {
+    this.#isAwake = false;
+    this.#dispatch();
+  };
 
   /** Runs `task` while no block is written. */
   #alone(task: () => Promise<void>): Promise<void> {
@@ -275,83 +245,152 @@ export class Journal implements Syncer {
     return promise;
   }
 
-  #isWorthSharing(jobs: number): boolean {
-    const { idleMs, sharedSyncsMin, sharingLogsMin } = this.#settings;
+  /** Begins whatever can begin now. */
+  readonly #dispatch = (): void => {
+    while (!this.#isInTask) {
+      if (this.#tasks.length > 0) return this.#flight.isEmpty ? void this.#runTask() : undefined;
+      if (this.#waiting.length === 0 || !this.#flight.admits(this.#plan.depth)) return;
+      if (this.#plan.route === "round" && this.#rounds.isWaiting && !this.#isClosed) return;
+      this.#commitWaiting();
+    }
+  };
+
+  async #runTask(): Promise<void> {
+    this.#isInTask = true;
+    await this.#tasks.shift()!();
+    this.#isInTask = false;
+    this.#dispatch();
+  }
+
+  #commitWaiting(): void {
+    const bytes = this.#extendWaiting();
+    const logs = this.#waiting.length;
+    if (logs === 0) return this.#rounds.stopGathering();
     const nowMs = this.#options.clock.monotonicMs();
-    // In a lull, a log that synced its own file would write out all that the journal holds of it.
-    const isLull = this.#pair !== null && nowMs - this.#sharedMs < this.#settings.lullMsMax;
-    if (jobs + this.#ownSyncs < sharingLogsMin) return isLull;
-    this.#sharedMs = nowMs;
-    if (this.#pair !== null) return true;
-    if (nowMs - this.#sharingSinceMs > idleMs) {
-      this.#sharingSinceMs = nowMs;
-      this.#sharedSyncs = 0;
-    }
-    this.#sharedSyncs += jobs;
-    return this.#sharedSyncs >= sharedSyncsMin;
+    const volume = (this.#settings.volume ?? this.#options.disk.volume).estimate;
+    const hasJournal = this.#pair !== null;
+    const facts = { nowMs, volume, logs, bytes, ownSyncs: this.#ownSyncs, hasJournal, spentBytes: this.#spentBytes };
+    this.#plan = planCommit(this.#plan, facts, this.#settings);
+    this.#spentBytes = 0;
+    const { route } = this.#plan;
+    if (route !== "round") this.#rounds.stopGathering();
+    if (route === "journal") this.#beginBlock();
+    else if (route === "file") this.#sendToFiles(this.#waiting.splice(0));
+    else if (this.#rounds.begins(bytes, nowMs)) this.#beginRound(bytes);
   }
 
-  #syncAlone({ job, tail, waiter }: WaitingJob): void {
-    if (tail.log.failure !== null) return waiter.syncFailed(tail.log.failure); // deleted while it waited
-    this.#ownSyncs++;
-    this.#files.sync(job, {
-      synced: (reached) => {
-        this.#ownSyncs--;
-        waiter.synced(reached);
-      },
-      syncFailed: (error) => {
-        this.#ownSyncs--;
-        waiter.syncFailed(error);
-      },
-    });
-  }
-
-  /** Resolves with those that a block made durable, and who have not heard of it. */
-  async #share(): Promise<readonly WaitingJob[]> {
-    const block = this.#block;
-    let jobs = this.#takeWaiting();
-    try {
-      this.#pair ??= await this.#create();
-      jobs = withoutFailed(jobs);
-      for (const { tail } of jobs) block.add(tail);
-      this.#writing = jobs;
-      if (!this.#pair.current.hasRoomFor(block.pageBytes, this.#settings.fileBytes)) {
-        await this.#makeRoom(block.pageBytes);
+  /** Lets each job cover what its log has written meanwhile. Returns the bytes of those that still wait. */
+  #extendWaiting(): number {
+    const all = this.#waiting;
+    let bytes = 0;
+    this.#waiting = [];
+    for (const waiting of all) {
+      const { job, tail } = waiting;
+      job.extend?.();
+      if (tail.log.failure !== null || !this.#isShared(job)) {
+        this.#sendToFiles([waiting]);
+      } else {
+        bytes += tail.to - tail.from;
+        this.#waiting.push(waiting);
       }
-      await this.#write(block, jobs);
-      for (const { tail } of jobs) this.#writeBehind.journaled(tail.file, tail.to);
-      return jobs;
-    } catch (error) {
-      // A disk that has latched refuses there, too.
-      if (error instanceof KafkaError) for (const job of jobs) this.#syncAlone(job);
-      else for (const { waiter } of jobs) waiter.syncFailed(error as Error);
-      return NO_JOBS;
-    } finally {
-      block.clear();
-      this.#writing = NO_JOBS;
     }
+    return bytes;
+  }
+
+  #syncAlone(job: SyncJob, waiter: SyncWaiter): void {
+    if (job.tail !== null) this.#spentBytes += job.tail.to - job.tail.from;
+    this.#files.sync(job, waiter);
+  }
+
+  #sendToFiles(jobs: readonly WaitingJob[]): void {
+    for (const { job, tail, waiter } of jobs) {
+      const { failure } = tail.log;
+      if (failure !== null) {
+        waiter.syncFailed(failure); // deleted while it waited
+        continue;
+      }
+      this.#ownSyncs++;
+      job.begins?.("file");
+      this.#syncAlone(job, {
+        synced: (reached) => {
+          this.#ownSyncs--;
+          waiter.synced(reached);
+        },
+        syncFailed: (error) => {
+          this.#ownSyncs--;
+          waiter.syncFailed(error);
+        },
+      });
+    }
+  }
+
+  #beginRound(bytes: number): void {
+    const jobs = this.#waiting.splice(0);
+    probe("logs commit in a round");
+    this.journaled.rounds++;
+    this.#spentBytes += bytes + jobs.length * PAGE_BYTES;
+    for (const { job } of jobs) job.begins?.("round");
+    void this.#files.syncTogether(jobs).then(() => this.#rounds.ended());
+  }
+
+  #beginBlock(): void {
+    let bytes = BLOCK_HEADER_BYTES;
+    let count = 0;
+    for (const { tail } of this.#waiting) {
+      const more = roomForEntry(tail.to - tail.from);
+      if (bytes + more > this.#blockBytesMax) break;
+      bytes += more;
+      count++;
+    }
+    const pair = this.#pair;
+    if (pair?.takes(pagesUpTo(bytes), this.#settings.fileBytes) !== true) {
+      const refuse = (error: Error): void => this.#notJournaled(this.#waiting.splice(0), error);
+      return void this.#tasks.push(() => this.#makeRoom().catch(refuse));
+    }
+    const jobs = this.#waiting.splice(0, count);
+    const fill = (block: JournalBlock): void => jobs.forEach(({ tail }) => block.add(tail));
+    try {
+      this.#flight.begin(pair.current, jobs, fill, (error) => this.#blockEnded(jobs, error));
+    } catch (error) {
+      return this.#notJournaled(jobs, error as Error);
+    }
+    for (const { job, tail } of jobs) {
+      job.begins?.("journal");
+      this.#spentBytes += 2 * (tail.to - tail.from);
+    }
+    this.#noteUse();
+  }
+
+  /** Who hears of it may want the next sync, which begins at once: answers are sent meanwhile. */
+  #blockEnded(jobs: readonly WaitingJob[], error: Error | null): void {
+    if (error !== null) return this.#notJournaled(jobs, error);
+    for (const { tail } of jobs) this.#writeBehind.journaled(tail.file, tail.to);
+    for (const { waiter } of jobs) waiter.synced("journal");
+  }
+
+  /** N4. A disk that has latched refuses there, too. */
+  #notJournaled(jobs: readonly WaitingJob[], error: Error): void {
+    if (error instanceof KafkaError) this.#sendToFiles(jobs);
+    else for (const { waiter } of jobs) waiter.syncFailed(error);
   }
 
   /** N6 */
   async #commitJointly(entries: readonly JointEntry[]): Promise<void> {
-    const block = this.#block;
-    let mayBeDurable = false;
+    if (this.#isClosed) throw this.#closedError();
+    const entryBytes = entries.reduce((sum, { tail }) => sum + roomForEntry(tail.to - tail.from), 0);
+    const bytes = Math.min(this.#blockBytesMax, pagesUpTo(BLOCK_HEADER_BYTES + entryBytes));
+    if (this.#pair?.takes(bytes, Math.min(JOINT_FILE_BYTES, this.#settings.fileBytes)) !== true) await this.#makeRoom();
+    const file = this.#pair!.current;
+    const reserving = file.reserve(bytes);
+    if (reserving instanceof Promise) await reserving;
+    for (const { tail } of entries) if (tail.log.failure !== null) throw tail.log.failure;
+    this.#noteUse();
     try {
-      if (this.#isClosed) throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, `${this.#options.dir} is closed`);
-      this.#isKept = true;
-      this.#pair ??= await this.#create();
-      for (const entry of entries) {
-        if (entry.tail.log.failure !== null) throw entry.tail.log.failure;
-        block.addUnwritten(entry);
-      }
-      this.#writing = entries;
-      const fileBytes = Math.min(JOINT_FILE_BYTES, this.#settings.fileBytes);
-      if (!this.#pair.current.hasRoomFor(block.pageBytes, fileBytes)) await this.#makeRoom(block.pageBytes);
-      await this.#pair.current.reserve(block.pageBytes);
-      mayBeDurable = true;
-      await this.#write(block, entries);
+      const fill = (block: JournalBlock): void => entries.forEach((entry) => block.addUnwritten(entry));
+      const failure = await new Promise<Error | null>((ended) => this.#flight.begin(file, entries, fill, ended));
+      if (failure !== null) throw failure;
       // A reader in another process that has seen one part finds the others by the receipt.
-      const receipts = this.#pair.current.receiptsWritten();
+      const receipts = file.receiptsWritten();
       if (receipts instanceof Promise) await receipts;
       for (const { store, tail } of entries) {
         const storing = tail.log.failure === null ? store() : undefined;
@@ -359,141 +398,57 @@ export class Journal implements Syncer {
       }
     } catch (error) {
       // The logs undo their parts. If one reused those offsets, a replay would restore only the other parts.
-      if (mayBeDurable && error instanceof DiskFault) {
+      if (error instanceof DiskFault) {
         this.#options.disk.report(new DiskFault(SYNC_STAGE, error.path, error.systemCode, error));
       }
       throw error;
-    } finally {
-      block.clear();
-      this.#writing = NO_JOBS;
     }
-  }
-
-  /** As many as the block has room for. */
-  #takeWaiting(): WaitingJob[] {
-    const waiting = this.#waiting;
-    let bytes = 0;
-    let count = 0;
-    for (const { tail } of waiting) {
-      bytes += roomForEntry(tail.to - tail.from);
-      if (!this.#block.hasRoomFor(bytes)) break;
-      count++;
-    }
-    this.#waiting = waiting.slice(count);
-    return waiting.slice(0, count);
-  }
-
-  async #write(block: JournalBlock, jobs: BlockEntries): Promise<void> {
-    const { current } = this.#pair!;
-    for (const { tail } of jobs) current.tellOf(tail.log);
-    await current.append(block.seal(current.use), jobs);
-    this.#isUsed = true;
-    this.journaled.blocks++;
-    this.journaled.entries += jobs.length;
-    this.journaled.bytes += block.pageBytes;
-  }
-
-  /** The other file has its turn, once the logs in it have caught up: until then this one may grow. */
-  async #makeRoom(bytes: number): Promise<void> {
-    const { current, other } = this.#pair!;
-    const settling = this.#settleOther(); // once more, if it failed
-    if (!other.isVoid && current.hasRoomFor(bytes, this.#settings.fileBytesMax)) {
-      probe("journal file outgrows its size");
-      settling.catch(ignore);
-      return;
-    }
-    await settling;
-    this.#turn();
   }
 
   // Files
 
-  async #create(): Promise<{ current: JournalFile; other: JournalFile }> {
-    const { clock, dir, disk, random } = this.#options;
-    await disk.makeDirectorySoon(this.#dir);
-    const key = random.uuid();
-    const files = JOURNAL_FILES.map((name) => {
-      const use = { generation: ++this.#generation, key };
-      return new JournalFile(disk, `${this.#dir}/${name}`, use, this.#settings.fileBytesMax);
-    });
-    for (const file of files) await file.create();
-    const [current, other] = files;
-    await disk.syncDirectoryLater(this.#dir);
-    await disk.syncDirectoryLater(dir);
-    this.#stopLooking = clock.every(this.#settings.idleMs, () => this.#look());
-    return { current: current!, other: other! };
+  async #makeRoom(): Promise<void> {
+    const { dir, disk, random } = this.#options;
+    if (this.#pair !== null) return this.#pair.turn();
+    this.#pair = await JournalPair.create(disk, dir, random, this.#settings.fileBytesMax);
+    if (this.#isStopped) this.#pair.stop();
   }
 
-  /** The other file, which must be void, is written from now on; the logs of this one settle. */
-  #turn(): void {
-    const { current, other } = this.#pair!;
-    assert(other.isVoid && other.use.generation === current.use.generation + 1, "a journal file is used out of turn");
-    this.#generation = other.use.generation;
-    this.#pair = { current: other, other: current };
-    this.#settleOther().catch(ignore);
+  #noteUse(): void {
+    this.#isUsed = true;
+    if (!this.#isClosed) this.#stopLooking ??= this.#options.clock.every(this.#settings.idleMs, () => this.#look());
   }
 
-  /** Resolves when the other file is void. Rejects with a KafkaError, and may be called again then. */
-  #settleOther(): Promise<void> {
-    if (this.#pair === null) return Promise.resolve();
-    this.#settling ??= this.#settle(this.#pair.other).finally(() => this.#settling = null);
-    return this.#settling;
-  }
-
-  async #settle(file: JournalFile): Promise<void> {
-    const logs = file.logs.values();
-    const settleNext = async () => {
-      for (const log of logs) {
-        await log.settle();
-        file.logs.delete(log);
-      }
-    };
-    // All of them: one left behind would strike logs off the next use of the file.
-    const settled = await Promise.allSettled(Array.from({ length: SETTLING_AT_ONCE }, settleNext));
-    for (const outcome of settled) if (outcome.status === "rejected") throw outcome.reason;
-    if (!this.#isStopped) await file.void();
-  }
-
-  /** Now and then: a journal that nobody used since the last look goes. */
+  /** Now and then: the logs of a journal that nobody used since the last look settle. */
   #look(): void {
     const wasUsed = this.#isUsed;
     this.#isUsed = false;
     this.#idleLooks = wasUsed ? 0 : this.#idleLooks + 1;
-    if (wasUsed || this.#isClosed) return;
-    this.retire().then(() => this.#alone(() => (this.#removing = this.#remove()))).catch(ignore);
+    if (!wasUsed) this.retire().then(() => this.#alone(() => (this.#shrinking = this.#shrink()))).catch(ignore);
   }
 
   async #shrink(): Promise<void> {
-    if (this.#pair === null || this.#idleLooks < IDLE_LOOKS_TO_SHRINK) return;
-    for (const file of [this.#pair.current, this.#pair.other]) await file.shrinkTo(IDLE_FILE_BYTES);
+    if (this.#isClosed || this.#isUsed || this.#idleLooks < IDLE_LOOKS_TO_SHRINK || this.#pair?.isVoid !== true) return;
+    await this.#pair.shrinkTo(this.#options.disk.hasThreads ? this.#settings.fileBytes : IDLE_FILE_BYTES);
+    this.#flight.freeBuffers();
+    this.#stopLooking?.();
+    this.#stopLooking = null;
   }
 
   async #remove(): Promise<void> {
     const { dir, disk } = this.#options;
+    const journalDir = `${dir}/${JOURNAL_DIRECTORY}`;
     const pair = this.#pair;
     if (this.#isStopped) return;
-    if (this.#isKept && !this.#isClosed) return this.#shrink();
     if (pair !== null) {
-      if (!pair.current.isVoid || !pair.other.isVoid) return;
+      if (!pair.isVoid) return;
       this.#pair = null;
-      this.#stopLooking?.();
-      this.#block.free();
-      await pair.current.remove();
-      await pair.other.remove();
-    } else if (!disk.exists(this.#dir)) {
+      this.#flight.freeBuffers();
+      await pair.remove();
+    } else if (!disk.exists(journalDir)) {
       return; // else a fault left it, with nothing in it
     }
-    await disk.removeLater(this.#dir);
+    await disk.removeLater(journalDir);
     await disk.syncDirectoryLater(dir);
   }
-}
-
-/** Without those of logs that were deleted while they waited: they hear of it, their files may be gone. */
-function withoutFailed(jobs: WaitingJob[]): WaitingJob[] {
-  if (jobs.every(({ tail }) => tail.log.failure === null)) return jobs;
-  return jobs.filter(({ tail, waiter }) => {
-    const { failure } = tail.log;
-    if (failure !== null) waiter.syncFailed(failure);
-    return failure === null;
-  });
 }

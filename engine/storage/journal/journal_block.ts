@@ -2,7 +2,7 @@ import { alignedBytes } from "../../../native/builtins.ts";
 import { assert } from "../../core/base/assert.ts";
 import type { AppendedBytes, JointEntry, JournalNote } from "../segment/syncer.ts";
 import {
-  BLOCK_HEADER_BYTES, PAGE_BYTES, beginSeal, encodePlace, pagesUpTo, writeEntryHead,
+  BLOCK_HEADER_BYTES, PAGE_BYTES, beginSeal, encodePlace, pagesUpTo, writeEntryHead, writeOverlap,
 } from "./journal_format.ts";
 import type { Use } from "./journal_format.ts";
 import type { PageCopy, PageWork } from "../../../native/page_work.ts";
@@ -52,8 +52,10 @@ export class JournalBlock {
     this.#bytesMax = bytesMax;
   }
 
-  hasRoomFor(entryBytes: number): boolean {
-    return this.#length + entryBytes <= this.#bytesMax;
+  /** Before the first entry, whose room covers it: the file is durable only up to here as this block begins. */
+  overlap(durableBytes: number): void {
+    this.#reserve(PAGE_BYTES);
+    this.#length = writeOverlap(this.#bytes, durableBytes);
   }
 
   /** From the tail of the log's file, or its page cache. Throws a DiskFault. */
@@ -101,11 +103,6 @@ export class JournalBlock {
     this.#copies = [];
     this.#pins.release();
     this.#length = BLOCK_HEADER_BYTES;
-  }
-
-  free(): void {
-    this.clear();
-    this.#bytes = new Uint8Array(0);
   }
 
   /** Writes the head of an entry; returns where its bytes go. */

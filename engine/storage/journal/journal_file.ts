@@ -16,10 +16,17 @@ import { reserveBlocks } from "../../io/reserve_blocks.ts";
  */
 const ZEROED_BLOCK_BYTES_MAX = 32 * 1024;
 
+export interface Appending {
+  readonly end: number;
+  /** The next block must wait for it: it writes zeros there, or replaces a failed one that replay would take for it. */
+  readonly isLast: boolean;
+  readonly written: Promise<void>;
+}
+
 /**
  * JournalFile: one of the two files of a journal, written from front to back, then made void.
  *
- *   0 |-- block --|-- block --| #position     | #writtenBytes: behind it the file was never written
+ *   0 |-- block --| durableBytes |-- in flight --| #position     | #writtenBytes: behind it the file was never written
  *
  * Invariants:
  *  J1  `logs` are all logs of which a block tells
@@ -36,8 +43,14 @@ export class JournalFile {
   readonly #bytesMax: number;
   #use: Use;
   #position = 0;
+  #durableBytes = 0;
+  /** Whole blocks may lie behind `#position`, and the next one could end where one of them begins. */
+  #isSpoiled = false;
+  /** A block at `#durableBytes` has failed, and may be whole all the same. */
+  #hasFailed = false;
   #isVoid = true;
   #writtenBytes = 0;
+  #growsTo = 0;
 
   constructor(disk: Disk, path: string, use: Use, bytesMax: number) {
     this.#file = disk.file(path);
@@ -52,8 +65,17 @@ export class JournalFile {
     await this.#receipts.begin(this.#use);
   }
 
+  /** For a new file. The second write is a plain one, which shows the disk the latency of its volume. */
+  async timeWrite(): Promise<void> {
+    for (const grows of [true, false]) await this.#file.writeDurably({ pages: zeroPage(), zeroBytes: 0, position: 0, grows });
+  }
+
   get isVoid(): boolean {
     return this.#isVoid;
+  }
+
+  get durableBytes(): number {
+    return this.#durableBytes;
   }
 
   /** Of its blocks, or of its next ones while it is void. */
@@ -74,7 +96,7 @@ export class JournalFile {
 
   /** Whether a block of so many bytes ends within `upTo`. */
   hasRoomFor(bytes: number, upTo: number): boolean {
-    return this.#position + bytes <= upTo;
+    return !this.#isSpoiled && this.#position + bytes <= upTo;
   }
 
   /** After this, a full disk cannot fail the `append` of so many bytes. */
@@ -83,18 +105,33 @@ export class JournalFile {
     if (missing > 0) return reserveBlocks(this.#file, this.#writtenBytes, missing + DIRECT_ZERO_BYTES_MAX);
   }
 
-  /** Writes whole pages and waits until they are on the device. */
-  async append({ pages, work }: SealedBlock, entries: readonly { readonly tail: AppendedBytes }[]): Promise<void> {
+  /** Begins to write whole pages. The caller then calls `landed` or `failed`, for all blocks in their order. */
+  append({ pages, work }: SealedBlock): Appending {
     assert(pages.length % PAGE_BYTES === 0, "a block that ends within a page", pages.length);
     const end = this.#position + pages.length;
-    const wantsZeros = end > this.#writtenBytes && pages.length <= ZEROED_BLOCK_BYTES_MAX;
+    const grows = end > this.#writtenBytes;
+    const wantsZeros = grows && pages.length <= ZEROED_BLOCK_BYTES_MAX;
     const room = Math.max(0, Math.floor((this.#bytesMax - end) / PAGE_BYTES) * PAGE_BYTES);
     const zeroBytes = wantsZeros ? Math.min(DIRECT_ZERO_BYTES_MAX, room) : 0;
     this.#isVoid = false; // a write that fails may have written the whole block
-    await this.#file.writeDurably({ pages, zeroBytes, position: this.#position, work });
-    this.#writtenBytes = Math.max(this.#writtenBytes, end + zeroBytes);
+    const written = this.#file.writeDurably({ pages, zeroBytes, position: this.#position, grows, work });
     this.#position = end;
+    if (grows) this.#growsTo = end + zeroBytes;
+    return { end, isLast: grows || this.#hasFailed, written };
+  }
+
+  landed(end: number, entries: readonly { readonly tail: AppendedBytes }[]): void {
+    if (end > this.#writtenBytes) this.#writtenBytes = this.#growsTo;
+    this.#durableBytes = end;
+    this.#hasFailed = false;
     this.#receipts.add(this.#use, end, entries);
+  }
+
+  /** So many blocks have not landed, and no other is in flight. */
+  failed(count: number): void {
+    this.#position = this.#durableBytes;
+    this.#hasFailed = true;
+    this.#isSpoiled ||= count > 1;
   }
 
   receiptsWritten(): Soon<void> {
@@ -108,9 +145,10 @@ export class JournalFile {
     const next = { ...this.#use, generation: this.#use.generation + JOURNAL_FILES.length };
     await this.#receipts.begin(next);
     // A reader without the receipts, such as an earlier release, knows a void file by its first page.
-    await this.#file.writeDurably({ pages: alignedBytes(PAGE_BYTES, PAGE_BYTES), zeroBytes: 0, position: 0 });
+    await this.#file.writeDurably({ pages: zeroPage(), zeroBytes: 0, position: 0 });
     this.#use = next;
-    this.#position = 0;
+    this.#position = this.#durableBytes = 0;
+    this.#isSpoiled = false;
     this.#isVoid = true;
     this.dirs.clear();
   }
@@ -126,4 +164,8 @@ export class JournalFile {
     await this.#file.removeLater();
     await this.#receipts.remove();
   }
+}
+
+function zeroPage(): Uint8Array {
+  return alignedBytes(PAGE_BYTES, PAGE_BYTES);
 }

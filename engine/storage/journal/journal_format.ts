@@ -17,6 +17,9 @@ import type { PageCopy, PageWork } from "../../../native/page_work.ts";
  * `crc32c` covers everything behind it. `generation` is the same in all blocks of one use of the file, and
  * higher in the next: what is left of an earlier use ends the reading. `key` is drawn for each journal: what
  * a client sends cannot pass for a block where an entry of an earlier use is read as one.
+ *
+ * A block that began while earlier ones were in flight starts with an entry without a path, whose position says how
+ * far the file was durable then. Without one, it was durable up to the block itself.
  */
 const MAGIC = 0x4d52_4a31; // "MRJ1"
 const CRC_AT = 4;
@@ -29,6 +32,7 @@ const PATH_BYTES_AT = 4;
 const TOPIC_ID_AT = 6;
 const POSITION_AT = 22;
 const PATH_AT = 30;
+const NO_PLACE = new Uint8Array(PATH_AT);
 
 /** Blocks start at multiples of this: no page with something acknowledged is ever written again. */
 export const PAGE_BYTES = 4096;
@@ -81,6 +85,20 @@ export function writeEntryHead(
   writeInt32(block, at, length);
   writeInt64(block, at + POSITION_AT, position);
   return at + place.length;
+}
+
+/** Begins the entries of a block that overlaps others, and returns where the next goes. */
+export function writeOverlap(block: Uint8Array, durableBytes: number): number {
+  return writeEntryHead(block, BLOCK_HEADER_BYTES, NO_PLACE, durableBytes, 0);
+}
+
+/** How far the file was durable when the whole block at `position` began. */
+export function durableBefore(block: Uint8Array, length: number, position: number): number {
+  return overlaps(block, length) ? readInt64(block, BLOCK_HEADER_BYTES + POSITION_AT) : position;
+}
+
+function overlaps(block: Uint8Array, length: number): boolean {
+  return length > BLOCK_HEADER_BYTES && readUint16(block, BLOCK_HEADER_BYTES + PATH_BYTES_AT) === 0;
 }
 
 /** Completes a block whose entries stand in [BLOCK_HEADER_BYTES, length). */
@@ -137,7 +155,7 @@ export function copyUse(source: Uint8Array, target: Uint8Array): void {
 
 /** The entries of a block that `readBlock` found whole. `bytes` are views. */
 export function* readEntries(block: Uint8Array, length: number): Generator<Entry, void, undefined> {
-  for (let at = BLOCK_HEADER_BYTES; at < length; ) {
+  for (let at = BLOCK_HEADER_BYTES + (overlaps(block, length) ? PATH_AT : 0); at < length; ) {
     const bytesAt = at + PATH_AT + readUint16(block, at + PATH_BYTES_AT);
     const end = bytesAt + readInt32(block, at);
     assert(end <= length, "an entry beyond the end of its block", end, length);

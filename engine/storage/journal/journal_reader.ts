@@ -6,6 +6,7 @@ import {
   PAGE_BYTES,
   blockLength,
   copyUse,
+  durableBefore,
   isOfUse,
   pagesUpTo,
   readBlock,
@@ -83,15 +84,28 @@ export class JournalReader {
     // The owner of the directory may have written both blocks in the meantime.
     const completed = this.#load(position, use);
     if (completed !== null) return completed;
-    // A block is written only once the one before is durable, so one with a successor is not the torn end.
-    const durableOffset = successorAt ?? this.#durableBytes;
+    const isOfThisUse = isOfUse(this.#bytes, use);
+    const durableOffset = Math.max(this.#durableBytes, this.#provenFrom(successorAt, use));
     const verdict = verdictOn(
       { endOffset: position, broken: null },
       { startOffset: 0, durableOffset, isOrdered: true },
     );
-    if (verdict.kind === "damaged") this.#lose(position, durableOffset);
-    else this.isTorn ||= isOfUse(this.#bytes, use);
-    return successorAt === null ? null : this.#load(successorAt, use);
+    // Blocks behind one that may never have landed were not acknowledged, and do not continue their segments.
+    const continues = successorAt !== null && successorAt <= durableOffset;
+    if (verdict.kind === "damaged") this.#lose(position, continues ? successorAt : durableOffset);
+    else this.isTorn ||= isOfThisUse || successorAt !== null;
+    return continues ? this.#load(successorAt, use) : null;
+  }
+
+  /** How far the blocks from `first` on say that the file was durable. It is enough to know that up to `first`. */
+  #provenFrom(first: number | null, use: Use): number {
+    let proven = 0;
+    for (let at = first; at !== null && proven < first!;) {
+      const block = this.#load(at, use);
+      if (block !== null) proven = Math.max(proven, durableBefore(this.#bytes, block.length, at));
+      at = block === null ? this.#findAfter(at, use) : this.#position;
+    }
+    return proven;
   }
 
   get #durableBytes(): number {

@@ -5,7 +5,7 @@ import type { Problem } from "../../core/model/problem.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { DiskHealth, DiskFile } from "../../io/disk.ts";
 import { SYNC_STAGE } from "../../io/disk_fault.ts";
-import { attempt } from "../../io/file_steps.ts";
+import { andThen, attempt } from "../../io/file_steps.ts";
 import { TailedFile } from "../segment/segment_file.ts";
 import type { SegmentFile } from "../segment/segment_file.ts";
 import type { TailHolder } from "../segment/syncer.ts";
@@ -14,6 +14,8 @@ import type { TailOwner } from "./held_tail.ts";
 import { CHUNK_BYTES, TailMemory } from "./tail_memory.ts";
 
 const FAILING_MS_MAX = 30_000;
+/** A network volume counts as many requests for less. */
+const WRITE_BACK_BYTES_MIN = 256 * 1024;
 
 /** See JournalSettings. */
 interface WriteBehindSettings {
@@ -128,7 +130,8 @@ export class WriteBehind implements TailHolder, TailOwner {
    */
   #write(tail: HeldTail): void {
     const end = tail.fault === null ? tail.durableTo : tail.to;
-    if (end > tail.from && !tail.isWriting) void attempt(() => tail.writeOut(end), throwUnlessFault);
+    if (end > tail.from && !tail.isWriting)
+      void attempt(() => andThen(tail.writeOut(end), () => writeBack(tail.file)), throwUnlessFault);
   }
 
   #sweepLater(): void {
@@ -151,6 +154,11 @@ export class WriteBehind implements TailHolder, TailOwner {
     if (!(error instanceof DiskFault)) throw error;
     this.#disk.report(new DiskFault(SYNC_STAGE, error.path, error.systemCode, error));
   }
+}
+
+/** Left to the kernel or to the next settling, all segments would be written at once, and acks would wait for that. */
+function writeBack(file: DiskFile): void {
+  file.writeBack(WRITE_BACK_BYTES_MIN).catch(throwUnlessFault);
 }
 
 /** The tail keeps its fault, and the next sweep tries again. */

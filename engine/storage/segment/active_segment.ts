@@ -1,4 +1,5 @@
 import { assert } from "../../core/base/assert.ts";
+import { probe } from "../../core/base/probes.ts";
 import type { Disk, Soon } from "../../io/disk.ts";
 import * as step from "../../io/file_steps.ts";
 import type { Steps, Stop } from "../../io/file_steps.ts";
@@ -66,9 +67,9 @@ export interface StoredSegment {
 export type Route =
   /** They go to the file, which is fsynced itself if at all. */
   | "file"
-  /** They go to the file, and the journal will most likely take a copy. The file is fsynced later, with much else. */
-  | "file and journal"
-  /** Write-behind holds them, if it has room, and the journal will most likely take them from there. */
+  /** They go to the file, and will most likely be durable with those of other logs, by the journal or a round. */
+  | "shared"
+  /** Write-behind holds them, if it has room, and the journal or a round will most likely take them from there. */
   | "memory"
   /** A joint commit makes them durable in the journal, and only then they go to the file. */
   | "journal first";
@@ -81,6 +82,8 @@ export interface SegmentWrite {
   /** As of its last batch. */
   accounts: SettledTail;
   route: Route;
+  /** The file is in a round until then. Bytes written to it meanwhile would cost the file system another commit. */
+  roundEnd?: Promise<void> | null;
 }
 
 /** Stands in until a write has all its batches. */
@@ -325,11 +328,15 @@ export class ActiveSegment implements ReadableSegment {
 
   #put(write: SegmentWrite, source: TailSource, stop?: Stop): Soon<void> {
     if (this.#hold(write, source)) return this.#wrote(write);
-    if (this.isPartlyInMemory) return step.runSoon(this.#putBehindTail(write), stop);
+    if (this.isPartlyInMemory || write.roundEnd != null) return step.runSoon(this.#putBehindTail(write), stop);
     return this.#putInFile(write);
   }
 
   *#putBehindTail(write: SegmentWrite): Steps {
+    if (write.roundEnd != null) {
+      probe("a write waits for a round");
+      yield* step.waitFor(write.roundEnd);
+    }
     yield* step.waitFor(this.writeOut());
     yield* step.waitFor(this.#putInFile(write));
   }

@@ -22,6 +22,20 @@ export interface SyncJob {
   readonly tail: AppendedBytes | null;
   /** The segment among `files` whose last bytes may be only in memory. */
   readonly segment?: HeldSegment | null;
+  /** Its files catch up with the journal, and no acknowledgement waits for it. */
+  readonly isCatchUp?: boolean;
+  /** For a job with a tail that has waited: the tail grows by what has been written since, or the job loses it. */
+  extend?(): void;
+  /** Tells a job that has waited where it goes. It goes to its files after all if the journal fails. */
+  begins?(route: SyncRoute): void;
+}
+
+/** Each log fsyncs its own file, they share a block of the journal, or all their files are fsynced together. */
+export type SyncRoute = "file" | "journal" | "round";
+
+export interface SyncRequest {
+  readonly job: SyncJob;
+  readonly waiter: SyncWaiter;
 }
 
 export interface HeldSegment {
@@ -91,6 +105,10 @@ export interface Journaled {
   blocks: number;
   entries: number;
   bytes: number;
+  /** The blocks that began while another was in flight. */
+  overlapping: number;
+  /** Shared syncs that left the journal out. */
+  rounds: number;
 }
 
 /** "journal": the bytes are durable, the files may not hold them yet. Nothing: the files do. */
@@ -109,7 +127,7 @@ export interface SyncWaiter {
  *
  * `sync` covers everything written before the call, and tells the waiter once, after it has returned; a
  * failure (DiskFault) means that nothing of the job may be taken for durable, ever: the disk has latched.
- * A log has at most one job in flight.
+ * A log submits another job only while those before it are in journal blocks. They may end in any order.
  */
 export interface Syncer {
   /** Absent: it keeps no journal. */
@@ -118,6 +136,8 @@ export interface Syncer {
   /** For a write of bytes [from, to) of a journaled log's segment. Null: it goes to the file. */
   holderFor?(from: number, to: number): TailHolder | null;
   problems?(): Iterable<Problem>;
+  /** A log whose last sync was shared has written so many bytes, and will want them synced. */
+  appended?(bytes: number): void;
   sync(job: SyncJob, waiter: SyncWaiter): void;
   /**
    * Before bytes that were synced give way to others at the same place of a file of the same name: no crash
@@ -176,6 +196,9 @@ const ALONE_MAX = 64;
 /** Jobs of several files that run at one time: each of their files holds a descriptor meanwhile. */
 const RUNNING_MAX = 64;
 
+/** A file that lags by less is left to the sync, which writes it together with others. */
+const STEPPED_BYTES_MIN = 64 * 1024;
+
 const NO_DESCRIPTOR: ReadonlySet<string> = new Set(["EMFILE", "ENFILE"]);
 const DESCRIPTOR_WAIT_MS = 100;
 
@@ -198,6 +221,7 @@ export class FileSyncer implements Syncer {
   #gatheredNew = 0;
   #gatheredNames = 0;
   #areSynced: Promise<boolean> | null = null;
+  #catchUps: SyncRequest[] = [];
 
   constructor(disk: Disk, clock: Clock, sharedFrom = SHARED_SYNC_MIN) {
     this.#disk = disk;
@@ -206,6 +230,32 @@ export class FileSyncer implements Syncer {
   }
 
   sync(job: SyncJob, waiter: SyncWaiter): void {
+    if (job.isCatchUp !== true || job.directories.length > 0) return this.#syncAlone(job, waiter);
+    if (this.#catchUps.push({ job, waiter }) > 1) return;
+    void Promise.resolve().then(() => this.syncTogether(this.#catchUps.splice(0)));
+  }
+
+  /** For jobs without directories. Resolves when the files are free again, and never rejects. */
+  async syncTogether(requests: readonly SyncRequest[]): Promise<void> {
+    this.#inFlight++;
+    let isSynced = true;
+    try {
+      const held = requests.flatMap(({ job: { segment } }) => (segment?.isPartlyInMemory === true ? [segment] : []));
+      if (held.length > 0) await allOf(held.map(writeOut));
+      const lagging = requests.flatMap(({ job }) => (job.isCatchUp === true ? [...job.files] : []));
+      for (const file of lagging) await file.writeBack(STEPPED_BYTES_MIN);
+      await this.#disk.syncTogether(requests.flatMap(({ job }) => [...job.files]));
+    } catch {
+      isSynced = false; // each learns by itself whether the fault is its own
+    }
+    for (const { job, waiter } of requests) {
+      if (isSynced) waiter.synced();
+      else this.#syncAlone(job, waiter);
+    }
+    this.#jobEnded(false);
+  }
+
+  #syncAlone(job: SyncJob, waiter: SyncWaiter): void {
     const { segment } = job;
     if (segment?.isPartlyInMemory !== true) return this.#syncWritten(job, waiter);
     // The tail's holder latches the disk if this keeps failing.

@@ -12,6 +12,7 @@ import type { Log } from "../../../engine/storage/log/log.ts";
 import type { LogConfig } from "../../../engine/core/config/log_config.ts";
 import { LOG_CONFIG_DEFAULTS } from "../../../engine/core/config/log_config.ts";
 import { crashVariants, enumerateCrashes } from "../../support/crash_states.ts";
+import { hasJournalEntries } from "../../support/journal_entries.ts";
 import { DATA, formattedDisk, openDirectory, topicIdOf } from "../../support/directory_harness.ts";
 import type { OpenedDirectory } from "../../support/directory_harness.ts";
 import {
@@ -93,9 +94,9 @@ async function workload(disk: Disk, model: Model, start: typeof open): Promise<v
     opened.clock.advance(1_000);
     await microtasks();
   }
-  expect(hasJournal(disk)).toBe(false);
+  expect(hasJournalEntries(disk)).toBe(false);
   await round(opened, model, logs, "after a rest");
-  expect(hasJournal(disk)).toBe(true);
+  expect(hasJournalEntries(disk)).toBe(true);
   expect(await opened.directory.close()).toBe(true);
   expect(hasJournal(disk)).toBe(false);
 

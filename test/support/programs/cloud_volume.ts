@@ -61,7 +61,8 @@ export class CloudVolume {
   readonly #undo: (() => void)[] = [];
   readonly #removeAtExit = (): void => this.remove();
   #sysfs = "";
-  #changes = 0;
+  #device = "";
+  #commands = 0;
 
   /** It takes its whole size in memory, and has no limits yet. XFS needs 300 MiB. */
   static async make(fileSystem: FileSystem, mib: number): Promise<CloudVolume> {
@@ -99,8 +100,31 @@ export class CloudVolume {
 
   /** Requests that have already arrived keep their times. */
   async limit({ bytesPerSecond, latencyMs, requestsPerSecond }: VolumeLimits): Promise<void> {
-    this.#server.write(`${latencyMs * 1_000} ${bytesPerSecond} ${requestsPerSecond}\n`);
-    await this.#server.waitFor(new RegExp(`^limits ${++this.#changes}\n`, "m"), RESPONSE_MS_MAX);
+    await this.#command(`${latencyMs * 1_000} ${bytesPerSecond} ${requestsPerSecond}`);
+  }
+
+  /** It then takes twice the memory, and each write costs another copy. */
+  async allowPowerCuts(): Promise<void> {
+    await this.#command("power cuts");
+  }
+
+  /** Copies the device, with a random half of the requests in flight. Resolves to their number. */
+  cutPower(): Promise<number> {
+    return this.#command("cut");
+  }
+
+  /** Goes on with the copy. Nothing may run on the mount. */
+  async switchOn(): Promise<void> {
+    unmount(this.mountPoint);
+    await this.#command("restore");
+    await mustRun(["blockdev", "--flushbufs", this.#device]);
+    await mustRun(["mount", "-o", "noatime", this.#device, this.mountPoint]);
+  }
+
+  async #command(line: string): Promise<number> {
+    const response = new RegExp(`^done ${++this.#commands} with (\\d+) in flight\n`, "m");
+    this.#server.write(`${line}\n`);
+    return Number((await this.#server.waitFor(response, RESPONSE_MS_MAX))[1]);
   }
 
   counters(): VolumeCounters {
@@ -123,6 +147,7 @@ export class CloudVolume {
     await this.#server.waitFor(/^ready/m, RESPONSE_MS_MAX);
     const device = (await mustRun(["losetup", "--find", "--show", "--direct-io=on", this.#file])).stdout.trim();
     this.#undo.push(() => mustRunNow("losetup", "--detach", device));
+    this.#device = device;
     this.#sysfs = join("/sys/block", basename(device));
     for (const [name, value] of Object.entries(DEVICE_SETTINGS)) this.#configure(name, value);
     await mustRun([`mkfs.${fileSystem}`, "-q", ...MKFS_FLAGS[fileSystem], device]);

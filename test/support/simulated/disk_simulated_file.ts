@@ -124,9 +124,13 @@ export class SimulatedFile implements DiskFile {
     if (code !== null) throw this.#disk.latch(new WriteFault(this.#path, code, count));
   }
 
+  async writeBack(): Promise<void> {}
+
   async writeDurably({ pages, position, work, zeroBytes }: DirectWrite): Promise<void> {
     if (work !== undefined) finishPages(pages, work, scans().crc32c);
-    this.write([pages, new Uint8Array(zeroBytes)], position);
+    // On a thread, so that a later block may land first.
+    const writing = this.#disk.soon("write", () => this.write([pages, new Uint8Array(zeroBytes)], position));
+    if (writing instanceof Promise) await writing;
     await this.sync();
   }
 

@@ -201,6 +201,7 @@ export class LogWriter implements StagedTail, JointMember, Stop {
       to: segment.sizeBytes,
       accounts: NO_ACCOUNTS,
       route: "file",
+      roundEnd: null,
       clientBytes: 0,
       joint,
       undo: { epochs: this.#queuedEpochs, producers: null },
@@ -305,9 +306,10 @@ export class LogWriter implements StagedTail, JointMember, Stop {
     const { afterwards, from, joint, segment, to } = write;
     const allowsHolding = policy.writesBehind && this.acks.syncsBeforeAck;
     const mayHold = allowsHolding && environment.syncer.holderFor?.(from, to) != null;
-    write.route = routeOf({ isJoint: joint !== null, wasJournaled: commit.isJournaled, mayHold });
+    write.route = routeOf({ isJoint: joint !== null, wasShared: commit.isShared, mayHold });
     this.#hadTxnFile = segment.hasTxnFile;
     if (joint !== null) return joint.arrive(jointEntryOf(write, commit, environment));
+    if (this.acks.syncsBeforeAck) write.roundEnd = commit.roundEnd;
     const writing = segment.write(write, environment, commit.isSyncingBelow(segment.baseOffset), this);
     return afterwards === null ? writing : runSoon(inOrder(waitFor(writing), afterwards), this);
   }

@@ -11,16 +11,16 @@ export function isWorthWriting(batchBytes: number, stagedBytes: number, stagedBa
 
 export interface RouteFacts {
   readonly isJoint: boolean;
-  /** The log's last fsync went to the journal, and so will the next, most likely. */
-  readonly wasJournaled: boolean;
+  /** The log's last fsync was shared with other logs, and so will the next be, most likely. */
+  readonly wasShared: boolean;
   /** The log's policy and flush mode allow write-behind, and the journal would hold a write of this size. */
   readonly mayHold: boolean;
 }
 
-export function routeOf({ isJoint, mayHold, wasJournaled }: RouteFacts): Route {
+export function routeOf({ isJoint, mayHold, wasShared }: RouteFacts): Route {
   if (isJoint) return "journal first";
-  if (!wasJournaled) return "file";
-  return mayHold ? "memory" : "file and journal";
+  if (!wasShared) return "file";
+  return mayHold ? "memory" : "shared";
 }
 
 export interface FsyncFacts {

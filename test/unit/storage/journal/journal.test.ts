@@ -11,12 +11,14 @@ import { replayJournal } from "../../../../engine/storage/journal/journal_replay
 import type { Log } from "../../../../engine/storage/log/log.ts";
 import { DiskFault } from "../../../../engine/core/model/errors.ts";
 import type { Offset } from "../../../../engine/core/model/offsets.ts";
+import { hasJournalEntries } from "../../../support/journal_entries.ts";
 import { DATA, formattedDisk, openDirectory } from "../../../support/directory_harness.ts";
 import type { OpenedDirectory } from "../../../support/directory_harness.ts";
 import { EAGER_JOURNAL, appended, batchOfSize, makeBatch, microtasks, outcomeOf, readValues } from "../../../support/log_harness.ts";
 
 const JOURNAL = `${DATA}/${JOURNAL_DIRECTORY}`;
 const RECEIPTS = [`${JOURNAL}/0.receipts`, `${JOURNAL}/1.receipts`];
+const TIMED = [`${JOURNAL}/0`, `${JOURNAL}/0`];
 const COMMIT = { flushMode: "commit" } as const;
 
 interface World extends OpenedDirectory {
@@ -66,7 +68,7 @@ describe("logs share a sync", () => {
     expect(syncs()).toHaveLength(3); // once is no habit
     expect(disk.exists(JOURNAL)).toBe(false);
     await settled();
-    expect(syncs()).toEqual([...RECEIPTS, JOURNAL, DATA, `${JOURNAL}/0`]);
+    expect(syncs()).toEqual([...RECEIPTS, ...TIMED, JOURNAL, DATA, `${JOURNAL}/0`]);
     await settled();
     expect(syncs()).toEqual([`${JOURNAL}/0`]);
     await settled(2);
@@ -84,7 +86,7 @@ describe("logs share a sync", () => {
     clock.advance(2_000);
     await settled();
     expect(disk.exists(JOURNAL)).toBe(true);
-    expect(syncs()).toEqual([...RECEIPTS, JOURNAL, DATA, `${JOURNAL}/0`]);
+    expect(syncs()).toEqual([...RECEIPTS, ...TIMED, JOURNAL, DATA, `${JOURNAL}/0`]);
   });
 
   test("but not with a log that appended much", async () => {
@@ -173,22 +175,24 @@ describe("a journal that fails", () => {
   });
 });
 
-describe("a journal goes", () => {
-  test("when nobody needs it, and comes back", async () => {
-    const { clock, disk, settled } = await world(3);
-    await settled();
-    clock.advance(1_000); // used since the last look
+test("an idle journal is emptied, and a burst after a minute costs one sync", async () => {
+  const { clock, disk, settled, syncs } = await world(3);
+  const timers = clock.timerCount;
+  await settled();
+  clock.advance(1_000); // used since the last look
+  await microtasks();
+  expect(hasJournalEntries(disk)).toBe(true);
+  for (let look = 0; look < 60; look++) {
+    clock.advance(1_000);
     await microtasks();
-    expect(disk.exists(JOURNAL)).toBe(true);
-    for (let look = 0; look < 3; look++) {
-      clock.advance(1_000);
-      await microtasks();
-    }
-    expect(disk.exists(JOURNAL)).toBe(false);
-    await settled();
-    expect(disk.exists(JOURNAL)).toBe(true);
-  });
+  }
+  expect([hasJournalEntries(disk), clock.timerCount]).toEqual([false, timers]);
+  syncs();
+  await settled();
+  expect(syncs()).toEqual([`${JOURNAL}/1`]);
+});
 
+describe("a journal goes", () => {
   test("at a clean stop, and stays after one that was not", async () => {
     const { directory, disk, settled } = await world(3);
     await settled();

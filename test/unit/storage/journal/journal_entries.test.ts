@@ -2,11 +2,13 @@
  * What the journal has of a log is what stands in its file. And nobody's bytes are left out of a block, whenever
  * they come.
  */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { JOURNAL_DIRECTORY } from "../../../../engine/storage/log/directory_names.ts";
+import { JournalFile } from "../../../../engine/storage/journal/journal_file.ts";
 import { replayJournal } from "../../../../engine/storage/journal/journal_replay.ts";
 import type { Log } from "../../../../engine/storage/log/log.ts";
+import { hasJournalEntries } from "../../../support/journal_entries.ts";
 import { randomBits } from "../../../support/crash_states.ts";
 import { DATA, formattedDisk, openDirectory } from "../../../support/directory_harness.ts";
 import type { OpenedDirectory } from "../../../support/directory_harness.ts";
@@ -90,7 +92,7 @@ test("a log that is deleted while it waits takes nobody's bytes along", async ()
   expect(c).toEqual(["first", "second", "in the block that is synced"]);
 });
 
-test("what comes while the journal goes is as durable as before and after", async () => {
+test("what comes while an idle journal is emptied is as durable as before and after", async () => {
   let removedFirst = 0;
   for (let turns = 0; turns < 60; turns++) {
     const { clock, disk, logs } = await world();
@@ -98,7 +100,7 @@ test("what comes while the journal goes is as durable as before and after", asyn
     await microtasks();
     clock.advance(1_000); // not used
     for (let turn = 0; turn < turns; turn++) await Promise.resolve();
-    if (!disk.exists(JOURNAL)) removedFirst++;
+    if (!hasJournalEntries(disk)) removedFirst++;
     const pending = logs.map((log) => appended(log, makeBatch(["late"])).settled);
     clock.endTick();
     await Promise.all(pending);
@@ -108,21 +110,15 @@ test("what comes while the journal goes is as durable as before and after", asyn
   expect(removedFirst).toBeLessThan(60);
 });
 
-test("an unclean close keeps the lock until an idle journal's removal has ended", async () => {
+test("an unclean close keeps the lock until an idle journal has shrunk", async () => {
   const { clock, directory, disk } = await world();
   const removal = Promise.withResolvers<void>();
-  const removeLater = disk.removeLater.bind(disk);
-  let isRemoving = false;
-  disk.removeLater = async (path) => {
-    isRemoving ||= path === JOURNAL;
-    if (path === JOURNAL) await removal.promise;
-    await removeLater(path);
-  };
-  for (let look = 0; look < 20 && !isRemoving; look++) {
+  using shrinking = spyOn(JournalFile.prototype, "shrinkTo").mockReturnValue(removal.promise);
+  for (let look = 0; look < 20 && shrinking.mock.calls.length === 0; look++) {
     clock.advance(1_000);
     await microtasks();
   }
-  expect(isRemoving).toBe(true);
+  expect(shrinking).toHaveBeenCalled();
   let isClosed = false;
   const closed = directory.close(undefined, false).then(() => (isClosed = true));
   for (let turn = 0; turn < 10; turn++) {
@@ -132,5 +128,5 @@ test("an unclean close keeps the lock until an idle journal's removal has ended"
   expect(isClosed).toBe(false);
   removal.resolve();
   await closed;
-  expect(disk.exists(JOURNAL)).toBe(false);
+  expect(disk.exists(JOURNAL)).toBe(true);
 });

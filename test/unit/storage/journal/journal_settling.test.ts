@@ -33,6 +33,7 @@ import {
   outcomeOf,
   readValues,
 } from "../../../support/log_harness.ts";
+import { hasJournalEntries } from "../../../support/journal_entries.ts";
 import { ManualClock } from "../../../support/manual_clock.ts";
 
 const JOURNAL = `${DATA}/${JOURNAL_DIRECTORY}`;
@@ -172,11 +173,11 @@ test("offsets do not start over when all that the journal had of a log has expir
     await settled;
   }
   expect(await log.retention.enforce((NOW + 10_000) as TimestampMs, log.stableOffset)).toBe(1);
-  for (let look = 0; look < 10 && disk.exists(JOURNAL); look++) {
+  for (let look = 0; look < 10 && hasJournalEntries(disk); look++) {
     opened.clock.advance(1_000);
     await microtasks();
   }
-  expect(disk.exists(JOURNAL)).toBe(false);
+  expect(hasJournalEntries(disk)).toBe(false);
   const again = openDirectory({ disk: disk.crash({}), journal: EAGER_JOURNAL });
   expect(again.log("t", 0, COMMIT).logEndOffset).toBe(2 as Offset);
 });

@@ -18,6 +18,7 @@ import {
   readValues,
 } from "../../../support/log_harness.ts";
 import { ReceiptWriter, readReceipts } from "../../../../engine/storage/journal/receipts.ts";
+import { hasJournalEntries } from "../../../support/journal_entries.ts";
 import { ReceiveBuffer } from "../../../support/simulated/receive_buffers.ts";
 
 const COMMIT = { flushMode: "commit" } as const;
@@ -95,12 +96,12 @@ test("the segment follows in pieces of 1 MiB, and has the rest after 200 ms", as
   expect(valuesWithoutJournal(disk.kill())).toEqual(sent);
 });
 
-test("the journal, which keeps Kafka out, goes only when the segment is durable", async () => {
+test("an idle journal forgets its entries only when the segment is durable", async () => {
   const { disk, pass, send, sent } = await world({ idleMs: 10 });
   await send();
   await pass(100);
   await microtasks();
-  expect(disk.exists(JOURNAL)).toBe(false);
+  expect(hasJournalEntries(disk)).toBe(false);
   expect(valuesWithoutJournal(disk.crash({}))).toEqual(sent);
 });
 
@@ -145,7 +146,7 @@ test("while the segment refuses held records, they stay readable and new ones ar
   await send();
   expect([...directory.problems()]).toEqual([]);
   await pass(3_000);
-  expect([disk.fault, disk.exists(JOURNAL)]).toEqual([null, false]);
+  expect([disk.fault, hasJournalEntries(disk)]).toEqual([null, false]);
   expect(valuesOn(disk.crash({}))).toEqual(sent);
 });
 
