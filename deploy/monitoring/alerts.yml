@@ -101,6 +101,16 @@ groups:
             fsyncs in {{ $labels.dir }} on {{ $labels.instance }}{{ with $labels.broker_id }} (broker {{ . }}){{ end }}
             take {{ $value | humanizeDuration }}
           description: With flush.mode=commit, this adds to produce latency. The disk is overloaded or failing.
+      # A volume that is bound by latency is merely never idle, and still takes more records in larger writes.
+      - alert: MillraceVolumeAtLimit
+        expr: avg_over_time(millrace_volume_bound{job=~"millrace.*", by!="latency"}[10m]) > 0.8
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: >-
+            the volume of {{ $labels.dir }} on {{ $labels.instance }}{{ with $labels.broker_id }} (broker
+            {{ . }}){{ end }} is at its limit of {{ $labels.by }}
+          description: Provision more throughput (bytes) or IOPS (requests), or add brokers (docs/operate/sizing.md).
       - alert: MillraceEventLoopLate
         expr: millrace_event_loop_delay_seconds{job=~"millrace.*", quantile="0.99"} > 0.1
         for: 10m

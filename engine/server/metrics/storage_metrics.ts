@@ -1,6 +1,7 @@
 import type { DirectoryFigures } from "../../storage/directory/log_directory.ts";
 import { DiskFault } from "../../core/model/errors.ts";
 import type { DirectoryPlace } from "../../cluster/store/several_directories.ts";
+import { reportOf } from "../../io/volume/report.ts";
 import type { Exposition } from "./exposition.ts";
 
 /** Each range is a separate time series. */
@@ -19,6 +20,25 @@ export function addDisks(page: Exposition, places: readonly DirectoryPlace[], no
     } catch (error) {
       if (!(error instanceof DiskFault)) throw error; // the other metrics matter most when a disk fails
     }
+  }
+  addVolumes(page, places, nowMs);
+}
+
+function addVolumes(page: Exposition, places: readonly DirectoryPlace[], nowMs: number): void {
+  const bound = page.gauge("millrace_volume_bound", "1 while the volume limits the node by this resource");
+  const latency = page.gauge("millrace_volume_latency_seconds", "Duration of one small write to the idle volume");
+  const bytes = page.gauge("millrace_volume_load_bytes_per_second", "Bytes that the node fsyncs");
+  const requests = page.gauge("millrace_volume_load_requests_per_second", "Estimated requests of those fsyncs");
+  const bytesMax = page.gauge("millrace_volume_limit_bytes_per_second", "Bandwidth at which writes have queued");
+  const requestsMax = page.gauge("millrace_volume_limit_requests_per_second", "Rate at which writes have queued");
+  for (const { dir, disk } of places) {
+    const report = reportOf(disk.volume.estimate, nowMs);
+    for (const by of ["bytes", "requests", "latency"]) bound.add(Number(report.bound === by), { dir, by });
+    bytes.add(report.bytesPerSecond, { dir });
+    requests.add(report.requestsPerSecond, { dir });
+    if (report.latencyMs !== null) latency.add(report.latencyMs / 1000, { dir });
+    if (report.bytesPerSecondMax !== null) bytesMax.add(report.bytesPerSecondMax, { dir });
+    if (report.requestsPerSecondMax !== null) requestsMax.add(report.requestsPerSecondMax, { dir });
   }
 }
 

@@ -13,6 +13,7 @@ import type { RequestContext } from "./request_context.ts";
 import { firstBrokersOf, hostsOf, machineOf } from "../../cluster/metadata/plans/machines.ts";
 import { isActive, isCordoned } from "../../cluster/metadata/plans/placement.ts";
 import type { Clock } from "../../io/clock.ts";
+import { reportOf } from "../../io/volume/report.ts";
 import { mapInTurns } from "../../server/kafka/turns.ts";
 
 const ROWS_MAX = 8;
@@ -55,6 +56,9 @@ export async function overview(context: RequestContext, { since }: ApiRequest<"o
       .filter(({ name }) => may(context, DESCRIBE_TOPIC, name))
       .take(ROWS_MAX)
       .toArray(),
+    volumes: store.directories
+      .filter(({ disk }) => disk.fault === null)
+      .map(({ dir, disk }) => ({ dir, ...reportOf(disk.volume.estimate, clock.monotonicMs()) })),
   };
 }
 

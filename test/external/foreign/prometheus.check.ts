@@ -42,6 +42,7 @@ const ALERT_CASES: Record<string, [series: string, quiet: string, firing: string
   DiskFillsUp: ["millrace_disk_free_bytes{}", "9000-1x70", "9000-50x70"],
   Problem: ['millrace_problems{kind="disk_nearly_full",level="error"}', "0+0x70", "1+0x70"],
   SlowSyncs: ['millrace_sync_seconds{quantile="0.99"}', "0.01+0x70", "2+0x70"],
+  VolumeAtLimit: ['millrace_volume_bound{by="bytes"}', "0+0x60 1+0x3 0+0x6", "1+0x70"],
   EventLoopLate: ['millrace_event_loop_delay_seconds{quantile="0.99"}', "0.002+0x70", "1+0x70"],
   EventLoopBusy: ["millrace_event_loop_cpu_seconds_total{}", "0+30x70", "0+55x70"],
   RecordsRefused: ['kafka_server_brokertopicmetrics_failedproducerequests_total{topic="orders"}', "5+0x70", "0+5x70"],

@@ -98,6 +98,20 @@ export interface Overview {
   readonly problems: readonly string[];
   readonly samples: readonly Sample[];
   readonly busiest: readonly BusyTopic[];
+  /** Of this node's data directories that have not failed. */
+  readonly volumes: readonly VolumeRow[];
+}
+
+/** Null: not measured. */
+export interface VolumeRow {
+  readonly dir: string;
+  /** Null: it has room. */
+  readonly bound: "bytes" | "requests" | "latency" | null;
+  readonly latencyMs: number | null;
+  readonly bytesPerSecond: number;
+  readonly requestsPerSecond: number;
+  readonly bytesPerSecondMax: number | null;
+  readonly requestsPerSecondMax: number | null;
 }
 
 export interface BusyTopic extends Pick<Sample, "messagesIn" | "bytesIn" | "bytesOut"> {

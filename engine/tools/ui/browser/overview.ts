@@ -1,4 +1,4 @@
-import type { BusyTopic, ClusterView } from "./api.ts";
+import type { BusyTopic, ClusterView, VolumeRow } from "./api.ts";
 import { Chart } from "./charts.ts";
 import { riskNotice } from "./cluster.ts";
 import { h, show } from "./dom.ts";
@@ -19,6 +19,32 @@ const COLUMNS: readonly Column<BusyTopic>[] = [
   { title: "Bytes out", look: "number wide", cell: ({ bytesOut }) => flow(bytesOut) },
 ];
 
+const VOLUME_COLUMNS: readonly Column<VolumeRow>[] = [
+  { title: "Directory", cell: ({ dir }) => h("code", {}, dir) },
+  { title: "State", cell: boundBadge },
+  { title: "Synced", look: "number", cell: (row) => withLimit(flow, row.bytesPerSecond, row.bytesPerSecondMax) },
+  {
+    title: "Requests, estimated",
+    look: "number wide",
+    cell: (row) => withLimit(rate, row.requestsPerSecond, row.requestsPerSecondMax),
+  },
+  {
+    title: "Idle latency",
+    look: "number wide",
+    cell: ({ latencyMs }) => (latencyMs === null ? UNKNOWN : `${latencyMs.toFixed(latencyMs < 1 ? 2 : 1)} ms`),
+  },
+];
+
+function boundBadge({ bound }: VolumeRow): Child {
+  if (bound === null) return badge("quiet", "not the bound");
+  return badge(bound === "latency" ? "quiet" : "warn", `bound by ${bound}`);
+}
+
+function withLimit(text: (value: number) => string, load: number, limit: number | null): Child {
+  const title = "Writes have queued at this rate within the last five minutes";
+  return [text(load), limit !== null && h("span.faint", { title }, ` of ${text(limit)}`)];
+}
+
 export function overviewView(view: View): Child {
   const charts = [
     ["messagesIn", new Chart("Messages in", rate, 0)],
@@ -28,7 +54,7 @@ export function overviewView(view: View): Child {
     ["cpuPercent", new Chart("CPU", (share) => `${share} %`, 4)],
     ["memoryBytes", new Chart("Memory", size, 5)],
   ] as const;
-  const busiest = h("div");
+  const [volumes, busiest] = [h("div"), h("div")];
   let since = 0;
   let risks: ClusterView["risks"] | null = null;
   const top = live(
@@ -38,6 +64,7 @@ export function overviewView(view: View): Child {
       const fresh = samples.filter(({ time }) => time > since); // a refresh may overlap the call before it
       since = fresh.at(-1)?.time ?? since;
       for (const [name, chart] of charts) chart.add(fresh.map((one) => ({ time: one.time, value: one[name] })));
+      show(volumes, table(VOLUME_COLUMNS, now.volumes, "All data directories have failed."));
       show(busiest, table(COLUMNS, now.busiest, "No client is producing or consuming."));
       return [
         figures({
@@ -79,6 +106,8 @@ export function overviewView(view: View): Child {
       {},
       charts.map(([, chart]) => chart.element),
     ),
+    h("h2", {}, `Volumes of node ${view.node.id}`),
+    volumes,
     h("h2", {}, "Busiest topics"),
     busiest,
   ];

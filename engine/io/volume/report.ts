@@ -1,0 +1,41 @@
+import type { Limit, VolumeBound, VolumeEstimate } from "./estimate.ts";
+
+/** What operators are told of a volume. Null: not measured. */
+export interface VolumeReport {
+  /** Null: it has room. */
+  readonly bound: VolumeBound | null;
+  readonly latencyMs: number | null;
+  readonly bytesPerSecond: number;
+  readonly requestsPerSecond: number;
+  readonly bytesPerSecondMax: number | null;
+  readonly requestsPerSecondMax: number | null;
+}
+
+/** A limit may have been a neighbour's load, and a volume can be resized. */
+const LIMIT_AGE_MS_MAX = 5 * 60_000;
+/** A load this far above a limit would contradict it on the same screen. */
+const EXCESS_MAX = 1.1;
+const BUSY_SHARE = 0.85;
+
+/** The write path may act on a guess. A report has only limits at which writes have lately queued. */
+export function reportOf(estimate: VolumeEstimate, nowMs: number): VolumeReport {
+  const { bound, busyShare, latencyMs, load } = estimate;
+  const limits = {
+    bytes: measured(estimate.bytesLimit, load.bytesPerMs, nowMs),
+    requests: measured(estimate.requestsLimit, load.requestsPerMs, nowMs),
+  };
+  const isAtLimit = (bound === "bytes" || bound === "requests") && limits[bound] !== null;
+  return {
+    bound: isAtLimit ? bound : busyShare >= BUSY_SHARE ? "latency" : null,
+    latencyMs: latencyMs === 0 ? null : latencyMs,
+    bytesPerSecond: Math.round(load.bytesPerMs * 1000),
+    requestsPerSecond: Math.round(load.requestsPerMs * 1000),
+    bytesPerSecondMax: limits.bytes,
+    requestsPerSecondMax: limits.requests,
+  };
+}
+
+function measured(limit: Limit | null, loadPerMs: number, nowMs: number): number | null {
+  if (limit === null || nowMs - limit.reachedMs > LIMIT_AGE_MS_MAX) return null;
+  return loadPerMs > EXCESS_MAX * limit.perMs ? null : Math.round(limit.perMs * 1000);
+}
