@@ -36,7 +36,7 @@ export interface FollowedPartition extends FollowerLog {
   readonly disk: Disk;
   /** The replica is outside the ISR and below the leader's high watermark, so no producer waits for it. */
   readonly isBehind: boolean;
-  /** It waits for `follower.replication.throttled.rate`. */
+  /** It waits for `follower.replication.throttled.rate`, or for room on the volume. */
   readonly isThrottled: boolean;
   /** Whether the partition still follows this leader in this epoch. */
   isFollowing(leaderEpoch: LeaderEpoch): boolean;

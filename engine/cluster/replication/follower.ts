@@ -39,6 +39,8 @@ export interface FollowerOptions {
   readonly truncator: LogTruncator;
   /** Whether this replica is in the ISR according to the metadata. */
   readonly isInSync: () => boolean;
+  /** See `isExtraReplica`. */
+  readonly isExtra: () => boolean;
   /** Throttles a replica that is outside the ISR. */
   readonly rate: CopyRate;
   readonly nowMs: () => number;
@@ -63,6 +65,8 @@ export class Follower implements FollowedPartition {
   #leaderHighWatermark = -1 as Offset;
   #repairDeadlineMs: number | null = null;
   #isThrottled = false;
+  /** When the volume has had room for the last copy. */
+  #copyDueMs = 0;
 
   constructor(options: FollowerOptions) {
     this.#options = options;
@@ -135,8 +139,11 @@ export class Follower implements FollowedPartition {
     const { endBatch, firstBatch, highWatermark, logStartOffset, recordBytes } = delivery;
     const isStreamed = source === "stream";
     if (isStreamed && this.#syncsByCount) throw needsFetch();
+    const lagBefore = this.#leaderHighWatermark - this.logEndOffset;
+    const startOffset = this.logEndOffset;
     this.#leaderHighWatermark = highWatermark;
     if (recordBytes > 0) this.#options.rate.copied(this, recordBytes);
+    if (recordBytes > 0 && (isStreamed || !this.isBehind)) this.#partition.log.background.noteAck();
     let settled: Promise<void> | null = null;
     let at = firstBatch;
     for (; at < endBatch; at++) {
@@ -166,7 +173,24 @@ export class Follower implements FollowedPartition {
       throw new KafkaError(ErrorCode.CORRUPT_MESSAGE, damageText(this.logEndOffset));
     }
     this.#partition.followOffsets(highWatermark, logStartOffset);
-    return settled === null ? null : this.#beforeNextFetch(settled, delivery);
+    if (settled === null) return null;
+    if (this.#yieldsToAcks) {
+      // New records are the producers' load. Only the gain on them is charged, so the copy always ends.
+      const gain = (lagBefore - (highWatermark - this.logEndOffset)) / (this.logEndOffset - startOffset);
+      const bytes = Math.round(recordBytes * Math.min(1, gain));
+      if (bytes > 0) this.#copyDueMs = this.#partition.log.background.charge(bytes, settled);
+    }
+    return this.#beforeNextFetch(settled, delivery);
+  }
+
+  get #yieldsToAcks(): boolean {
+    return this.isBehind && this.#options.isExtra() && this.#partition.log.background.isPacing;
+  }
+
+  /** How long the next fetch waits for the throttle, or for the volume. */
+  get #msAhead(): number {
+    const { nowMs, rate } = this.#options;
+    return Math.max(rate.msAhead(this), this.#yieldsToAcks ? this.#copyDueMs - nowMs() : 0);
   }
 
   /** Judges a fetched batch that does not simply continue the log. After a promise, the batch is fetched again. */
@@ -197,7 +221,7 @@ export class Follower implements FollowedPartition {
     const counts = !this.isBehind;
     if (!counts) {
       settled.catch(ignore); // the disk has latched, and the next append says so
-      const isAhead = this.#options.rate.msAhead(this) > 0;
+      const isAhead = this.#msAhead > 0;
       return andThen(this.written(), () => (isAhead ? this.#throttle() : undefined)) ?? null;
     }
     return settled.then(() => this.#partition.followOffsets(highWatermark, logStartOffset));
@@ -241,9 +265,9 @@ export class Follower implements FollowedPartition {
   }
 
   async #throttle(): Promise<void> {
-    const { isInSync, lifetime, rate } = this.#options;
+    const { isInSync, lifetime } = this.#options;
     while (this.isFollowing(this.leaderEpoch) && !isInSync() && !lifetime.isStopped) {
-      const ms = rate.msAhead(this);
+      const ms = this.#msAhead;
       if (ms === 0) return;
       this.#isThrottled = true;
       await lifetime.sleep(Math.min(ms, THROTTLE_MS_MAX));

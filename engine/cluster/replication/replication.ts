@@ -97,7 +97,8 @@ export class Replication {
     this.#isrs.lookAtAll();
   }
 
-  follow(partition: Partition, { isr, leader: leaderId, leaderEpoch }: PartitionImage, isInSync: () => boolean): void {
+  follow(partition: Partition, state: PartitionImage, isInSync: () => boolean, isExtra: () => boolean): void {
+    const { isr, leader: leaderId, leaderEpoch } = state;
     const before = this.#followed.get(partition);
     if (before?.leaderId === leaderId && before.leaderEpoch === leaderEpoch) return;
     if (before !== undefined && !isr.includes(before.leaderId)) this.#announce(before, { leaderId, leaderEpoch });
@@ -112,7 +113,17 @@ export class Replication {
     const lifetime = this.#lifetime;
     const rate = this.#rate;
     const nowMs = (): number => clock.monotonicMs();
-    const follower = new Follower({ partition, leaderId, truncator, isInSync, rate, nowMs, lifetime, backoffMs });
+    const follower = new Follower({
+      partition,
+      leaderId,
+      truncator,
+      isInSync,
+      isExtra,
+      rate,
+      nowMs,
+      lifetime,
+      backoffMs,
+    });
     this.#followed.set(partition, follower);
     this.#fetcherOf(leaderId).follow(follower);
   }

@@ -10,7 +10,7 @@ const CAUSE_TEXTS: Readonly<Record<Cause, string>> = {
   refused: "the leader refuses its fetches with",
   failed: "its records cannot be appended:",
   withheld: "the leader has more records but sends none, as when it throttles replication",
-  throttled: "it waits for follower.replication.throttled.rate",
+  throttled: "it waits for follower.replication.throttled.rate, or for room on its volume",
   waiting: "it waits for a write, an fsync or a truncation",
 };
 

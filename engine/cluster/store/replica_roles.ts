@@ -1,5 +1,6 @@
 import { probe } from "../../core/base/probes.ts";
 import type { Clock } from "../../io/clock.ts";
+import { isExtraReplica } from "../metadata/extra_replica.ts";
 import type { BrokerImage, MetadataImage, PartitionImage } from "../metadata/image.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import type { Problem } from "../../core/model/problem.ts";
@@ -58,7 +59,7 @@ export class ReplicaRoles {
     if (state.leader < 0 || isLeaving === true) return replication.forget(partition);
     const now = () => this.#options.image().topicById(topicId)?.partitions[index];
     const isInSync = () => now()?.isr.includes(nodeId) === true;
-    replication.follow(partition, state, isInSync);
+    replication.follow(partition, state, isInSync, () => isExtraReplica(now(), nodeId));
   }
 
   /** A sick leader is slow to apply metadata, and its clients would wait meanwhile. */

@@ -36,6 +36,7 @@ import { isRegistryTopic } from "../../cluster/metadata/registry_topic.ts";
 import { SCHEMAS_TOPIC } from "../../core/model/topic_name.ts";
 import { Router } from "./router.ts";
 import { ReplicationThrottle } from "./replication_throttle.ts";
+import { ColdCopies } from "./cold_copies.ts";
 import { sweepTokens } from "./token_sweep.ts";
 import { FirstBatches } from "./first_batches.ts";
 import { ProduceQueues } from "./produce_queues.ts";
@@ -90,6 +91,7 @@ export class Broker implements Services {
   readonly logger: GatheringLogger;
   readonly sessions: FetchSessionCache;
   readonly replicationThrottle: ReplicationThrottle;
+  readonly coldCopies: ColdCopies;
   readonly writes: ProduceQueues;
   readonly firstBatches: FirstBatches = new FirstBatches();
   readonly deletedTopics: DeletedTopics<Call>;
@@ -125,6 +127,7 @@ export class Broker implements Services {
     const slots = config.number("max.incremental.fetch.session.cache.slots");
     this.sessions = new FetchSessionCache(slots, this.clock, this.random);
     this.replicationThrottle = new ReplicationThrottle(store, this.clock);
+    this.coldCopies = new ColdCopies(store, this.clock);
     this.#coordinators = Coordinators.of({ ...options, clock: this.recordClock, logger: this.logger, store });
     this.access = accessTo(store, "broker", SERVED_APIS, this.logger);
     this.deletedTopics = new DeletedTopics(this.clock, (name, call) => this.#createTopic(name, call));

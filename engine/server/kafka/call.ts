@@ -32,6 +32,7 @@ import { refusalIn } from "./refusal_lines.ts";
 import type { RegistryService } from "./registry_service.ts";
 import type { ListenerTls } from "../security/listener_tls.ts";
 import type { ReplicationThrottle } from "./replication_throttle.ts";
+import type { ColdCopies } from "./cold_copies.ts";
 import type { FirstBatches } from "./first_batches.ts";
 import type { ProduceQueues } from "./produce_queues.ts";
 import type { LaneKey } from "../net/request_memory.ts";
@@ -70,6 +71,7 @@ export interface Services extends NodeServices {
   readonly codecs: Codecs;
   readonly sessions: FetchSessionCache;
   readonly replicationThrottle: ReplicationThrottle;
+  readonly coldCopies: ColdCopies;
   readonly writes: ProduceQueues;
   readonly firstBatches: FirstBatches;
   readonly memory: ServerMemory;

@@ -363,7 +363,7 @@ class LogCleaning {
         } catch (error) {
           await this.#split(error);
         }
-        if (output.isFull) await output.flush();
+        if (output.isFull) await output.flushAt(pace);
         if (pace.isOver) await pace.rest();
       }
       pace.spend(output.sizeBytes - before);

@@ -13,6 +13,7 @@ import type { SealedSegment } from "../segment/sealed_segment.ts";
 import { SegmentFiles } from "../segment/segment_files.ts";
 import { CLEANED_SUFFIX } from "../segment/segment_names.ts";
 import type { AbortedTransaction } from "../segment/txn_index.ts";
+import type { CleaningPace } from "./clean_pace.ts";
 
 export interface CleanedOutputOptions {
   readonly environment: LogEnvironment;
@@ -35,6 +36,7 @@ export class CleanedOutput {
   readonly #segment: ActiveSegment;
   readonly #buffer: Uint8Array;
   #buffered = 0;
+  #dirtyBytes = 0;
   /** What the buffer had no room for, where the caller has it. */
   readonly #beyond: Uint8Array[] = [];
 
@@ -115,6 +117,14 @@ export class CleanedOutput {
     const pieces = [this.#buffer.subarray(0, this.#buffered), ...this.#beyond.splice(0)];
     this.#buffered = 0;
     return segment.write({ pieces, from, to, accounts: segment.accounts(), route: "file" }, this.#environment, false);
+  }
+
+  /** Also writes back, so that the fsync at the end has little to do. Rejects with CleaningAborted too. */
+  async flushAt(pace: CleaningPace): Promise<void> {
+    const { files, readableBytes, sizeBytes } = this.#segment;
+    await this.flush();
+    if (!pace.yieldsToAcks) return;
+    this.#dirtyBytes = await pace.writeBack(files.log, this.#dirtyBytes + sizeBytes - readableBytes);
   }
 
   /**

@@ -1,6 +1,8 @@
 import { INT64_MAX } from "../../core/base/int64.ts";
 import type { Clock } from "../../io/clock.ts";
 import { SLICE_MS } from "../../io/async/turn.ts";
+import type { DiskFile, FileReader } from "../../io/disk.ts";
+import type { Background } from "../../io/volume/background.ts";
 
 /** A debt of less is not worth a timer. */
 const DEBT_MS_MIN = 5;
@@ -21,9 +23,12 @@ export class CleaningBudget {
   readonly #clock: Clock;
   /** Infinity, or what the config says: no limit. */
   bytesPerSecond: number;
+  /** Null: a repair, which does not yield to acks. */
+  readonly background: Background | null;
   #paidUntilMs = 0;
 
-  constructor(clock: Clock, bytesPerSecond: number) {
+  constructor(clock: Clock, bytesPerSecond: number, background: Background | null = null) {
+    this.background = background;
     this.#clock = clock;
     this.bytesPerSecond = bytesPerSecond;
   }
@@ -91,18 +96,43 @@ export class CleaningPace {
     this.check();
     const { debtMs } = this.#budget;
     const dueMs = this.#clock.monotonicMs() + debtMs;
-    await new Promise<void>((resolve) => {
-      const cancel = this.#clock.after(debtMs, resolve);
-      this.#wake = () => {
-        cancel();
-        resolve();
-      };
-    });
+    await this.#sleep(debtMs);
     this.#wake = null;
     this.check();
     const nowMs = this.#clock.monotonicMs();
     this.#sliceMs = Math.min(this.#sliceMsMax, Math.max(SLICE_MS, nowMs - dueMs)) / this.#cleaningsAtOnce;
     this.#sliceEndMs = nowMs + this.#sliceMs;
+  }
+
+  #sleep(ms: number): Promise<void> {
+    return new Promise<void>((resolve) => {
+      const cancel = this.#clock.after(ms, resolve);
+      this.#wake = () => {
+        cancel();
+        resolve();
+      };
+    });
+  }
+
+  readonly #sleepUnlessAborted = async (ms: number): Promise<void> => {
+    this.check();
+    await this.#sleep(ms);
+    this.check();
+  };
+
+  /** Whether its reads and writes go through `warm` and `writeBack`. */
+  get yieldsToAcks(): boolean {
+    return this.#budget.background?.isPacing === true;
+  }
+
+  /** See Background. */
+  warm(file: FileReader, position: number, length: number): Promise<void> {
+    return this.during(this.#budget.background!.warm(file, position, length, this.#sleepUnlessAborted));
+  }
+
+  /** See Background. */
+  writeBack(file: DiskFile, dirtyBytes: number): Promise<number> {
+    return this.during(this.#budget.background!.writeBack(file, dirtyBytes, this.#sleepUnlessAborted));
   }
 
   /** Waits for what happens off the loop. Rejects with its error, or CleaningAborted once it is over. */

@@ -132,6 +132,11 @@ export class CleanReader {
   async #read(length: number): Promise<void> {
     const { guard, pace } = this.#options;
     const segment = this.#segment!;
+    // First, because a failed `readCached` starts the read.
+    if (pace.yieldsToAcks) {
+      await pace.warm(segment.file, this.#position, length);
+      guard(segment);
+    }
     this.#filled = segment.file.readCached(this.#chunk, 0, length, this.#position);
     if (this.#filled < length) {
       if (!segment.file.isResident(this.#position, length)) {

@@ -102,7 +102,8 @@ export class LogCleaner {
     this.#options = options;
     this.#settings = settings;
     this.#slices = new SlicedWork(options.environment.clock);
-    this.#budget = new CleaningBudget(options.environment.clock, settings.ioBytesPerSecond);
+    const { background, clock } = options.environment;
+    this.#budget = new CleaningBudget(clock, settings.ioBytesPerSecond, background);
   }
 
   /** Cleanings that ended well since the start. */

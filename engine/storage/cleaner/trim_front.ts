@@ -61,7 +61,7 @@ export async function trimFront(
         const { bytes, lastOffset, sizeBytes, start } = reader;
         output.add(bytes, start, sizeBytes, lastOffset, maxTimestampOf(bytes, start));
       }
-      await output.flush();
+      await output.flushAt(pace);
     }
   });
 }

@@ -1,10 +1,13 @@
 import type { Clock } from "../../io/clock.ts";
 import type { Disk, DiskFile } from "../../io/disk.ts";
 import { Turn } from "../../io/async/turn.ts";
+import { sleep } from "../../io/async/wait.ts";
+import type { Background, Sleep } from "../../io/volume/background.ts";
 import { CLEANED_SUFFIX, DELETED_SUFFIX, LOG_SUFFIX } from "../segment/segment_names.ts";
 
 export interface FolderPlace {
   readonly disk: Disk;
+  readonly background: Background;
   readonly path: string;
 }
 
@@ -30,6 +33,7 @@ export class FolderCopy {
   readonly #from: FolderPlace;
   readonly #to: FolderPlace;
   readonly #turn: Turn;
+  readonly #sleep: Sleep;
   readonly #checkWanted: () => void;
   readonly #copied = new Map<string, CopiedFile>();
   #bytesCopied = 0;
@@ -39,6 +43,7 @@ export class FolderCopy {
     this.#from = from;
     this.#to = to;
     this.#turn = new Turn(clock);
+    this.#sleep = (ms) => sleep(clock, ms);
     this.#checkWanted = checkWanted;
   }
 
@@ -56,7 +61,7 @@ export class FolderCopy {
   }
 
   /** Copies and fsyncs one file. Does nothing if the source no longer exists. */
-  async copy(name: string): Promise<void> {
+  async copy(name: string, yieldsToAcks = false): Promise<void> {
     const [from, to] = [`${this.#from.path}/${name}`, `${this.#to.path}/${name}`];
     const size = this.#from.disk.fileSize(from);
     if (size < 0) return;
@@ -65,7 +70,7 @@ export class FolderCopy {
     const [source, target] = [this.#from.disk.file(from), this.#to.disk.file(to)];
     try {
       target.create();
-      await this.#copyBytes(source, target, size);
+      await this.#copyBytes(source, target, size, yieldsToAcks);
       await target.sync();
     } finally {
       source.close();
@@ -76,15 +81,19 @@ export class FolderCopy {
     this.#copied.set(name, { size, modifiedMs });
   }
 
-  async #copyBytes(source: DiskFile, target: DiskFile, size: number): Promise<void> {
+  async #copyBytes(source: DiskFile, target: DiskFile, size: number, yieldsToAcks: boolean): Promise<void> {
     const piece = new Uint8Array(Math.min(size, PIECE_BYTES));
-    for (let position = 0; position < size;) {
+    const [reads, writes] = [this.#from.background, this.#to.background];
+    for (let position = 0, dirtyBytes = 0; position < size;) {
       this.#checkWanted();
-      const wanted = Math.min(piece.length, size - position);
-      if (!source.isResident(position, wanted)) await source.warm(position, wanted);
+      const stepBytes = yieldsToAcks && writes.isPacing ? writes.writeBytes : Infinity;
+      const wanted = Math.min(piece.length, stepBytes, size - position);
+      if (yieldsToAcks) await reads.warm(source, position, wanted, this.#sleep);
+      else if (!source.isResident(position, wanted)) await source.warm(position, wanted);
       const count = source.read(piece, 0, wanted, position);
       if (count === 0) break; // truncated concurrently
       target.write([piece.subarray(0, count)], position);
+      if (yieldsToAcks) dirtyBytes = await writes.writeBack(target, dirtyBytes + count, this.#sleep);
       position += count;
       this.#bytesCopied += count;
       if (this.#turn.isOver) await this.#turn.next();

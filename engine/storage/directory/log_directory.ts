@@ -111,6 +111,7 @@ export class LogDirectory {
   /** The names of those folders that had records. */
   readonly lostFolders: ReadonlySet<string>;
   readonly space: SpaceGuard;
+  readonly background: LogEnvironment["background"];
   readonly verdicts: LogVerdicts;
   readonly truncation: LogTruncation;
   readonly removal: LogRemoval;
@@ -160,6 +161,7 @@ export class LogDirectory {
     this.dir = options.dir;
     this.meta = state.meta;
     this.#environment = options.environment;
+    this.background = options.environment.background;
     this.#disk = options.environment.disk;
     this.#logger = options.logger;
     this.#lock = lock;

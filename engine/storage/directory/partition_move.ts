@@ -30,6 +30,9 @@ export interface PartitionMoveOptions {
 /** Bounds the bytes copied while appends are paused, so that the pause lasts a fraction of a second. */
 const PAUSE_BYTES_MAX = 8 << 20;
 
+/** A round of copying gains on the producers if it leaves at most this share of its bytes for the next. */
+const GAINING_SHARE = 0.75;
+
 const SEGMENT_SUFFIXES = [OFFSET_INDEX_SUFFIX, TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX, LOG_SUFFIX] as const;
 
 /** The move was cancelled, or its log was deleted or truncated. This is not a disk fault. */
@@ -61,8 +64,8 @@ export class PartitionMove {
     const name = suffixedDirectoryName(log.topic, log.partition, "future", random.uuid());
     this.#folder = `${to.directory.dir}/${name}`;
     const [source, target] = [
-      { disk: from.disk, path: log.dir },
-      { disk: to.disk, path: this.#folder },
+      { disk: from.disk, background: from.directory.background, path: log.dir },
+      { disk: to.disk, background: to.directory.background, path: this.#folder },
     ];
     this.#copy = new FolderCopy(source, target, clock, () => this.#check());
   }
@@ -111,17 +114,21 @@ export class PartitionMove {
 
   async #copySealed(): Promise<void> {
     const { log } = this.#options;
-    for (;;) {
+    const isCopied = ({ baseOffset }: { baseOffset: Offset }): boolean =>
+      this.#copy.has(segmentFileName(baseOffset, LOG_SUFFIX));
+    for (let yieldsToAcks = true, leftBefore = Infinity; ;) {
+      const left = log.sealedSegments.reduce((sum, one) => sum + (isCopied(one) ? 0 : one.readableBytes), 0);
+      // A copy that does not gain on its producers would never end.
+      yieldsToAcks &&= left <= leftBefore * GAINING_SHARE;
+      leftBefore = left || leftBefore;
       for (const { baseOffset } of log.sealedSegments.slice()) {
         for (const suffix of SEGMENT_SUFFIXES) {
           const name = segmentFileName(baseOffset, suffix);
-          if (!this.#copy.has(name)) await this.#copy.copy(name);
+          if (!this.#copy.has(name)) await this.#copy.copy(name, yieldsToAcks);
         }
       }
       this.#check();
       if (!log.isOpen) throw new MoveEnded("the partition is being truncated");
-      const isCopied = ({ baseOffset }: { baseOffset: Offset }) =>
-        this.#copy.has(segmentFileName(baseOffset, LOG_SUFFIX));
       if (!log.sealedSegments.every(isCopied)) continue;
       if (log.activeBytes <= PAUSE_BYTES_MAX) return;
       await log.roll();

@@ -243,7 +243,7 @@ export class Scrubber {
         const next: LogPlace = { topic: entry.topic, partition: entry.partition, offset };
         this.#note = { ...this.#note, startedMs, next };
         if (clock.monotonicMs() - this.#notedAtMs >= NOTE_INTERVAL_MS) this.#saveNote();
-        offset = await this.#scrubSegment(entry, offset, () => this.#passRate);
+        offset = await this.#scrubSegment(entry, offset, false);
       }
       entry.log?.closeIdleFiles();
       if (this.#isPaused) break;
@@ -272,18 +272,17 @@ export class Scrubber {
     this.#totalBytes = totalBytes;
   }
 
-  /** Scans at the repair rate, because known damage may be served until the scan completes. */
+  /** Scans at the repair rate and yields to no ack, because known damage may be served until the scan completes. */
   async #rescan({ offset, partition, topic }: LogPlace): Promise<void> {
     const entry = this.#options.find(topic, partition);
-    const rate = (): number => repairRate(this.#settings);
     for (let log: Log | null | undefined; entry !== null && entry.log !== log && !this.#lifetime.isStopped;) {
       ({ log } = entry);
-      await this.#scrubSegment(entry, offset, rate);
+      await this.#scrubSegment(entry, offset, true);
     }
   }
 
   /** Verifies the segment that holds `offset`. Returns the next offset to scan, or null when the log is done. */
-  async #scrubSegment(entry: ScrubEntry, offset: Offset, rate: () => number): Promise<Offset | null> {
+  async #scrubSegment(entry: ScrubEntry, offset: Offset, isUrgent: boolean): Promise<Offset | null> {
     const {
       dir,
       environment: { disk },
@@ -292,8 +291,9 @@ export class Scrubber {
     if (find(entry.topic, entry.partition) !== entry) return null;
     const target = this.#guarded(() => targetAt(disk, dir, entry, offset));
     if (target === null) return null;
+    const rate = (): number => (isUrgent ? repairRate(this.#settings) : this.#passRate);
     try {
-      await this.#scan(target, rate);
+      await this.#scan(target, rate, isUrgent);
     } catch (error) {
       if (!(error instanceof ScanEnded || error instanceof DiskFault)) throw error;
       if (this.#lifetime.isStopped || rate() === 0 || entry.log !== target.log) return offset;
@@ -309,8 +309,8 @@ export class Scrubber {
     return this.#options.find(entry.topic, entry.partition) === entry && isCurrent(target);
   }
 
-  async #scan(target: ScrubTarget, rate: () => number): Promise<void> {
-    const { clock, disk } = this.#options.environment;
+  async #scan(target: ScrubTarget, rate: () => number, isUrgent: boolean): Promise<void> {
+    const { background, clock, disk } = this.#options.environment;
     const repairs = this.#repairer!.repairs;
     let owedBytes = SEGMENT_COST_BYTES;
     let paidAtMs = clock.monotonicMs();
@@ -326,12 +326,17 @@ export class Scrubber {
         owedBytes += length;
         await pay();
         this.#readBytes += length;
-        return reader.read(position, length);
+        if (isUrgent || !background.isPacing || reader.isCached(position, length)) return reader.read(position, length);
+        return background.read(
+          length,
+          (ms) => this.#lifetime.sleep(ms),
+          () => reader.read(position, length),
+        );
       });
       await pay();
       if (disk.fault !== null) return;
       // A patch may have overwritten what this scan has read.
-      if (ranges.length > 0 && repairs !== this.#repairer!.repairs) return await this.#scan(target, rate);
+      if (ranges.length > 0 && repairs !== this.#repairer!.repairs) return await this.#scan(target, rate, true);
       if (!this.#findings.record(target, ranges)) return;
       this.#saveNote();
       this.#repairer!.wake();

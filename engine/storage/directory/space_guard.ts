@@ -15,6 +15,9 @@ const COPYING_SHARE = 0.5;
 /** Of the space well above the floor: evenly loaded logs all reserve at the same time. */
 const RESERVABLE_SHARE = 0.25;
 
+/** Of the file system. With less free, slow compaction or uploads could end in refused records. */
+const SHORT_SHARE = 0.1;
+
 /**
  * Closes the gate of appends while the file system has too little room left, so that indexes, checkpoints and
  * metadata still can be written and the broker lives on: fetching, deleting and retention go on, and
@@ -27,6 +30,7 @@ export class SpaceGuard {
   readonly #logger: Logger;
   readonly #gate: AppendGate;
   #looking: Promise<void> | null = null;
+  #totalBytes: number | null = null;
 
   constructor(environment: LogEnvironment, dir: string, floorBytes: number, logger: Logger) {
     this.#disk = environment.disk;
@@ -57,7 +61,7 @@ export class SpaceGuard {
     try {
       const free = this.#disk.freeBytesSoon(this.#dir);
       if (!(free instanceof Promise)) return this.#judge(free);
-      this.#looking = free.then((bytes) => this.#judge(bytes), ignoreFault).finally(() => (this.#looking = null));
+      this.#looking = free.then((bytes) => this.#judge(bytes)).catch(ignoreFault).finally(() => (this.#looking = null));
     } catch (error) {
       ignoreFault(error);
     }
@@ -81,6 +85,8 @@ export class SpaceGuard {
         freeBytes: free,
       });
     }
+    this.#totalBytes ??= this.#disk.totalBytes(this.#dir);
+    this.#gate.isShort = this.isLow || free < SHORT_SHARE * this.#totalBytes;
   }
 }
 

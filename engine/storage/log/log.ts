@@ -238,6 +238,11 @@ export class Log {
   }
 
   /** Of its log directory. */
+  get background(): LogEnvironment["background"] {
+    return this.#environment.background;
+  }
+
+  /** Of its log directory. */
   get backlog(): LogEnvironment["backlog"] {
     return this.#environment.backlog;
   }

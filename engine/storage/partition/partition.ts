@@ -738,6 +738,11 @@ export class Partition {
     this.#endListeners?.clear();
   }
 
+  /** For a change that the partition does not see itself, such as records that have reached the page cache. */
+  wakeWaiters(): void {
+    this.#wake();
+  }
+
   #wake(): void {
     if (this.#waiters === null) return;
     for (const waiter of this.#waiters) waiter.onProgress();

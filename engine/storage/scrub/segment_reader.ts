@@ -19,10 +19,14 @@ export class SegmentReader {
     this.#direct = disk.directReader(target.path);
   }
 
+  isCached(position: number, length: number): boolean {
+    return this.#cached?.isResident(position, length) === true;
+  }
+
   /** See ReadBytes. */
   async read(position: number, length: number): Promise<Uint8Array> {
     const file = this.#cached;
-    if (file?.isResident(position, length) !== true) {
+    if (file === null || !this.isCached(position, length)) {
       return this.#file?.readFromDevice(this.#direct, position, length) ?? this.#direct.read(position, length);
     }
     if (this.#buffer.length < length) this.#buffer = new Uint8Array(length);

@@ -2,6 +2,7 @@ import { BatchScan } from "../../../native/scan.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
 import { ExpiryClock } from "../../io/expiry_clock.ts";
+import { Background } from "../../io/volume/background.ts";
 import type { Random } from "../../io/random.ts";
 import type { Codecs } from "../../core/model/compression.ts";
 import { PRODUCER_EXPIRATION_MS_DEFAULT } from "../../core/model/limits.ts";
@@ -21,6 +22,8 @@ export interface AppendGate {
   reason: string | null;
   /** So little is left that followers stop copying, too. */
   isExhausted: boolean;
+  /** Closed, or likely to close: work that frees space must not wait. */
+  isShort: boolean;
   /** With this much free space the gate is open. Caches leave it alone. */
   neededBytes: number;
   /** What logs may still reserve for write-behind, until free space is measured again. */
@@ -39,6 +42,7 @@ export interface LogEnvironment {
   readonly indexCache: IndexCache;
   readonly tailWriter: TailWriter;
   readonly backlog: Backlog;
+  readonly background: Background;
   /** For one walk or scan at a time, never across an await. */
   readonly scanner: HeaderScanner;
   readonly scan: BatchScan;
@@ -88,6 +92,14 @@ export interface LogEnvironmentOptions {
 
 export function createLogEnvironment(options: LogEnvironmentOptions): LogEnvironment {
   const thresholds: LogThresholds = { ...LOG_THRESHOLDS, ...options.thresholds };
+  const backlog = new Backlog();
+  const gate: AppendGate = {
+    reason: null,
+    isExhausted: false,
+    isShort: false,
+    neededBytes: 0,
+    reservableBytes: Infinity,
+  };
   return {
     thresholds,
     disk: options.disk,
@@ -98,10 +110,16 @@ export function createLogEnvironment(options: LogEnvironmentOptions): LogEnviron
     syncer: options.syncer ?? new FileSyncer(options.disk, options.clock),
     indexCache: new IndexCache(thresholds.indexMapsMax),
     tailWriter: new TailWriter(options.clock),
-    backlog: new Backlog(),
+    backlog,
+    background: new Background({
+      volume: options.disk.volume,
+      nowMs: () => options.clock.monotonicMs(),
+      ackCount: () => backlog.releaseCount,
+      isUrgent: () => gate.isShort,
+    }),
     scanner: new HeaderScanner(),
     scan: new BatchScan(),
-    gate: { reason: null, isExhausted: false, neededBytes: 0, reservableBytes: Infinity },
+    gate,
     retrySearches: { spentUntilMs: 0, loading: null },
     suspects: new Suspects(options.clock),
     stall: new StallWatch(options.disk, options.clock),

@@ -7,6 +7,7 @@ import { BATCH_HEADER_BYTES, batchBytesOf } from "../../core/model/record_batch.
 import { scans } from "../../io/scans.ts";
 import { bytesOf, endOfLog } from "./manifest.ts";
 import type { SavedSegment } from "./manifest.ts";
+import type { PacedReads } from "./paced_reads.ts";
 import type { Repository } from "./repository.ts";
 import { Overtaken, Unsteady } from "./unsteady.ts";
 import type { JournaledRun } from "../../storage/segment/journaled_run.ts";
@@ -39,12 +40,14 @@ export class SegmentCopier {
   readonly #disk: Disk;
   readonly #repository: Repository;
   readonly #onBytes: (count: number) => void;
+  readonly #paced: readonly PacedReads[];
   readonly #scan = new RunScan();
   /** Copied segments, keyed by log and file identity. */
   readonly #known = new Map<string, SavedSegment>();
   #journaled = new Map<string, JournaledRun>();
 
-  constructor(disk: Disk, repository: Repository, onBytes: (count: number) => void) {
+  constructor(disk: Disk, repository: Repository, onBytes: (count: number) => void, paced: readonly PacedReads[] = []) {
+    this.#paced = paced;
     this.#disk = disk;
     this.#repository = repository;
     this.#onBytes = onBytes;
@@ -120,8 +123,13 @@ export class SegmentCopier {
     let lastBatch = canResume ? known.lastBatch : null;
     let position = bytesOf(chunks);
     this.#onBytes(position);
-    const nextRun = (): Run | null => this.#readRun(file, position, chunks.at(-1)?.endOffset ?? 0);
-    for (let run = nextRun(); run !== null; run = nextRun()) {
+    const paced = this.#paced.find(({ dir }) => file.path.startsWith(`${dir}/`));
+    const nextRun = async (): Promise<Run | null> => {
+      if (isZeros(file.read(position, BATCH_HEADER_BYTES))) return null;
+      await paced?.prepare(file.path, position, Math.min(CHUNK_BYTES, file.facts.sizeBytes - position));
+      return this.#readRun(file, position, chunks.at(-1)?.endOffset ?? 0);
+    };
+    for (let run = await nextRun(); run !== null; run = await nextRun()) {
       const { bytes, endOffset, lastBatchAt } = run;
       if (!stillHas(file, lastBatch)) throw new Overtaken(`${file.path} keeps being truncated`);
       chunks.push({ ...(await this.#repository.put(bytes)), endOffset });
@@ -135,13 +143,12 @@ export class SegmentCopier {
     const segment = { baseOffset, chunks, modifiedMs, identity, lastBatch };
     this.#known.set(`${log} ${identity}`, segment);
     if (mayEndAt(file, position, isLast)) return segment;
-    if (isLast && nextRun() !== null) return segment; // it has grown
+    if (isLast && (await nextRun()) !== null) return segment; // it has grown
     throw new Unsteady(`${file.path} is damaged at byte ${position}`);
   }
 
   /** Returns null if no valid batch starts at `position`. The batches before it end at `startOffset`. */
   #readRun(file: PinnedFile, position: number, startOffset: number, length = CHUNK_BYTES): Run | null {
-    if (isZeros(file.read(position, BATCH_HEADER_BYTES))) return null;
     const scan = this.#scan;
     const bytes = file.read(position, length);
     let [end, lastBatchAt, endOffset] = [0, 0, startOffset];

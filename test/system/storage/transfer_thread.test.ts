@@ -79,7 +79,7 @@ test.each([
   const { bytes, disk, order, segment, transfers, warnings } = world(address);
   let permitted = 0;
   await transfers.verifySegment(segment, { disk });
-  await transfers.putSegment(order.key, segment, { disk, permit: (count) => ((permitted += count), allow()) });
+  await transfers.putSegment(order.key, segment, { disk, permit: ({ length }) => ((permitted += length), allow()) });
   expect(permitted).toBe(bytes.length);
   expect(await transfers.getChunk(order, { disk })).toMatchObject({
     offsets: [2, 3],

@@ -1,5 +1,6 @@
 /** The entry point of the transfer thread. Each bundler builds it as a file of its own. */
 import { SystemClock } from "../../../io/clock.ts";
+import type { ByteRange } from "../../../io/object_store.ts";
 import { openObjects } from "../../../io/objects/open_objects.ts";
 import type { StoreSetup } from "../../../io/objects/open_objects.ts";
 import { SystemRandom } from "../../../io/random.ts";
@@ -17,10 +18,10 @@ const transfers = new DirectTransfers(objects, clock);
 const pendingPermits = new Map<number, (refusal: SentError | null) => void>();
 const send = listenToParent<ToThread, FromThread>(receive);
 
-async function requestPermit(id: number, bytes: number): Promise<void> {
+async function requestPermit(id: number, range: ByteRange): Promise<void> {
   const refusal = await new Promise<SentError | null>((resolve) => {
     pendingPermits.set(id, resolve);
-    send({ kind: "ask", id, bytes });
+    send({ kind: "ask", id, range });
   });
   pendingPermits.delete(id);
   if (refusal !== null) throw receivedError(refusal);
@@ -30,7 +31,7 @@ function receive(message: ToThread): void {
   if (message.kind === "permit") return pendingPermits.get(message.id)!(message.refusal);
   const { args, id, name } = message;
   // Each call has a disk of its own, so that a fault in one log directory does not latch for the others.
-  const local: Local = { disk: systemDisk({ readOnly: false }), permit: (bytes) => requestPermit(id, bytes) };
+  const local: Local = { disk: systemDisk({ readOnly: false }), permit: (range) => requestPermit(id, range) };
   void (Reflect.apply(transfers[name], transfers, [...args, local]) as Promise<unknown>).then(
     (result) => send({ kind: "done", id, result }),
     (error: unknown) => send({ kind: "failed", id, error: sentError(error) }),

@@ -4,13 +4,14 @@ import { DiskFault, KafkaError } from "../../../core/model/errors.ts";
 import { onlyKafkaErrors } from "../tier_context.ts";
 import type { Transfers } from "./transfers.ts";
 import { ObjectStoreError } from "../../../io/object_store.ts";
+import type { ByteRange } from "../../../io/object_store.ts";
 
 export type ToThread =
   | { readonly kind: "call"; readonly id: number; readonly name: keyof Transfers; readonly args: unknown[] }
   | { readonly kind: "permit"; readonly id: number; readonly refusal: SentError | null };
 
 export type FromThread =
-  | { readonly kind: "ask"; readonly id: number; readonly bytes: number }
+  | { readonly kind: "ask"; readonly id: number; readonly range: ByteRange }
   | { readonly kind: "done"; readonly id: number; readonly result: unknown }
   | { readonly kind: "failed"; readonly id: number; readonly error: SentError };
 

@@ -92,7 +92,7 @@ export class TransferWorker {
     const { local, reject, resolve } = this.#calls.get(id)!;
     if (message.kind === "ask") {
       const respond = (refusal: SentError | null): void => worker.send({ kind: "permit", id, refusal });
-      return void Promise.resolve(local?.permit?.(message.bytes))
+      return void Promise.resolve(local?.permit?.(message.range))
         .then(() => null, sentError)
         .then(respond);
     }

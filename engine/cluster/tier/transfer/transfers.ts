@@ -42,8 +42,8 @@ export interface Transfers extends Pick<ObjectStore, "get" | "remove" | "removeU
 export interface Local {
   /** The disk of the file's directory. A fault latches only this disk. */
   readonly disk: Pick<Disk, "file" | "freeBytesSoon" | "makeDirectorySoon" | "report" | "statSoon">;
-  /** Awaited before each read of an upload. Its rejection ends the upload. */
-  readonly permit?: (bytes: number) => Promise<void>;
+  /** Awaited before each read of a segment. Its rejection ends the call. */
+  readonly permit?: (range: ByteRange) => Promise<void>;
 }
 
 export interface SegmentFile {
@@ -103,15 +103,17 @@ export class DirectTransfers implements Transfers {
     return this.#objects.removeUnfinished(key);
   }
 
-  verifySegment(segment: SegmentFile, { disk }: Local): Promise<void> {
+  verifySegment(segment: SegmentFile, local: Local): Promise<void> {
     const expected = {
       ...segment,
       name: segment.path,
       accept: (batch: VerifiedBatch) => hasEpochOf(segment.epochs, batch),
     };
-    const permit = (): Promise<void> =>
-      this.#isClosed ? Promise.reject(new ObjectStoreError("the store is closed")) : Promise.resolve();
-    return this.#read(segment, { disk, permit }, (source) => verifyBatches(source, expected, this.#clock));
+    const permit = async (range: ByteRange): Promise<void> => {
+      if (this.#isClosed) throw new ObjectStoreError("the store is closed");
+      await local.permit?.(range);
+    };
+    return this.#read(segment, { ...local, permit }, (source) => verifyBatches(source, expected, this.#clock));
   }
 
   putSegment(key: string, segment: SegmentFile, local: Local): Promise<void> {
@@ -175,7 +177,7 @@ export class DirectTransfers implements Transfers {
     return withFile(local.disk.file(segment.path), (file) => {
       const source = fileSource(file, segment.sizeBytes, this.#clock);
       const read: ByteSource["read"] = async (range, spare) => {
-        await local.permit?.(range.length);
+        await local.permit?.(range);
         return source.read(range, spare);
       };
       return use({ ...source, read });

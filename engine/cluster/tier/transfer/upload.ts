@@ -4,6 +4,7 @@ import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
 import type { Offset } from "../../../core/model/offsets.ts";
 import type { DiskFile } from "../../../io/disk.ts";
+import type { ByteRange } from "../../../io/object_store.ts";
 import { scans } from "../../../io/scans.ts";
 import { formatEpochCheckpoint } from "../../../storage/log/epoch_checkpoint.ts";
 import type { Log } from "../../../storage/log/log.ts";
@@ -53,7 +54,11 @@ export async function uploadSegment(context: TierContext, catalog: Catalog, uplo
   const manifest = formatManifest({ ...settings, partition, segment, indexes, nowMs: segment.copiedAtMs });
   try {
     await catalog.publish(partition, [{ kind: "added", segment }]);
-    const permit = (bytes: number): Promise<void> => context.pace("upload", bytes).then(requireLeading);
+    const permit = async (range: ByteRange): Promise<void> => {
+      await context.pace("upload", range.length);
+      requireLeading();
+      await yieldToAcks(context, upload, range);
+    };
     await transfers.putSegment(keys.log, file, { disk: log.disk, permit });
     await transfers.put(keys.indexes, joinIndexes(indexes));
     // Verify again: the upload reread the file, and a rebuilt catalog trusts every copy with a manifest.
@@ -78,13 +83,20 @@ export async function uploadSegment(context: TierContext, catalog: Catalog, uplo
   throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "another leader has deleted the copy meanwhile");
 }
 
+/** The transfer thread then finds the range in the page cache. */
+async function yieldToAcks(context: TierContext, { local, log }: Upload, range: ByteRange): Promise<void> {
+  if (!log.background.isPacing) return;
+  await log.background.warm(local.file, range.position, range.length, (ms) => context.sleep(ms));
+}
+
 /** A damaged segment is not copied: its other replicas can still repair it. */
-async function verifiedFile({ transfers }: TierContext, upload: Upload): Promise<SegmentFile> {
+async function verifiedFile(context: TierContext, upload: Upload): Promise<SegmentFile> {
   const { local, log, nextOffset: upTo, requireLeading } = upload;
   const epochs = epochsWithin(log.epochs.entries, local.baseOffset, upTo);
   const file = { epochs, path: local.file.path, sizeBytes: local.readableBytes, from: local.baseOffset, upTo };
   try {
-    await transfers.verifySegment(file, { disk: log.disk });
+    const permit = (range: ByteRange): Promise<void> => yieldToAcks(context, upload, range);
+    await context.transfers.verifySegment(file, { disk: log.disk, permit });
   } catch (error) {
     requireLeading(); // else the path may have named another file
     if (error instanceof KafkaError && error.errorCode === ErrorCode.CORRUPT_MESSAGE)

@@ -509,7 +509,7 @@ class FetchCall implements Reply {
       ? null
       : replicaInRack(this.#call, partition, asked.fetchOffset as Offset, this.#rack);
     const plan = end === "same" && preferred === null && !this.#isHeldBack(partition)
-      ? this.#read(partition, asked.fetchOffset as Offset, limit, isFirst)
+      ? this.#readUnlessDeferred(partition, asked.fetchOffset as Offset, limit, isFirst)
       : this.#readNothing(partition);
     if (plan.pending?.source === "disk") this.#cold.push(plan.pending);
     else if (plan.pending !== undefined) this.#isDownloading = true;
@@ -564,6 +564,13 @@ class FetchCall implements Reply {
       offset: fetchOffset as Offset,
       logStartOffset: logStartOffset as Offset,
     });
+  }
+
+  #readUnlessDeferred(partition: Partition, from: Offset, maxBytes: number, isFirst: boolean): FetchPlan {
+    const plan = this.#read(partition, from, maxBytes, isFirst);
+    const isDeferred = this.#replicaId >= 0 &&
+      this.#call.services.coldCopies.defers(partition, this.#replicaId, from, plan);
+    return isDeferred ? this.#readNothing(partition) : plan;
   }
 
   #read(partition: Partition, from: Offset, maxBytes: number, isFirst: boolean): FetchPlan {
