@@ -13,12 +13,14 @@ import { keepRawData } from "../raw_data.ts";
 import { markdownTable } from "../table.ts";
 import { MIB, VOLUME_KINDS } from "../zones/volume_kinds.ts";
 
-const USAGE = `bun bench/run.ts background [JOB...] [--vs CHECKOUT] [--volume gp3|small|fast|local] [--rate 1000] [--rounds 3]
+const USAGE = `bun bench/run.ts background [JOB...] [--vs CHECKOUT] [--volume gp3|small|fast|local]
+  [--rate 1000] [--seconds 4] [--rounds 3]
 jobs: ${Object.keys(JOBS).join(" ")}
 --rate counts batches of 16 KiB a second. Moves and replicas go out of the measured volume, or into it.`;
 const BATCH_BYTES = 16 * 1024;
 const WARM_MS = 1_000;
-const SLICE_MS = 4_000;
+/** For the journal, and so that the volume never counts as nearly full. */
+const SPARE_MIB = 768;
 const LOOK_MS = 100;
 const UNLIMITED = { latencyMs: 0, bytesPerSecond: 100_000 * MIB, requestsPerSecond: 1e6 };
 
@@ -34,6 +36,7 @@ const { positionals, values: flags } = parseArgs({
     vs: { type: "string" },
     volume: { type: "string", default: "gp3" },
     rate: { type: "string", default: "1000" },
+    seconds: { type: "string", default: "4" },
     rounds: { type: "string", default: "3" },
     help: { type: "boolean" },
   },
@@ -43,13 +46,16 @@ const isValid =
   positionals.every((name) => Object.hasOwn(JOBS, name)) &&
   (limits !== undefined || flags.volume === "local") &&
   Number(flags.rate) > 0 &&
+  Number(flags.seconds) > 0 &&
   Number(flags.rounds) >= 1;
 if (flags.help === true || !isValid) {
   console.log(USAGE);
   process.exit(flags.help === true ? 0 : 2);
 }
 const entries = [millraceEntry(), otherEntryOf(flags.vs)].filter((entry) => entry !== undefined);
-const volume = limits === undefined ? null : await CloudVolume.make("ext4", 2 * HISTORY_MIB + 768);
+const sliceMs = Number(flags.seconds) * 1_000;
+const liveMib = Math.ceil((Number(flags.rate) * BATCH_BYTES * (WARM_MS + sliceMs)) / 1_000 / MIB);
+const volume = limits === undefined ? null : await CloudVolume.make("ext4", 2 * HISTORY_MIB + liveMib + SPARE_MIB);
 
 function steadyLoad({ port }: Site, durationMs: number): Promise<Measured> {
   const load = { topic: LIVE, partitions: LIVE_PARTITIONS, rate: flags.rate, "batch-bytes": BATCH_BYTES, acks: -1 };
@@ -60,7 +66,7 @@ function steadyLoad({ port }: Site, durationMs: number): Promise<Measured> {
 /** From the job's first progress to its last, because it may begin late or end early. */
 async function rateOf(job: Job, site: Site): Promise<number> {
   const advances = [{ bytes: await job.progress(site), atMs: performance.now() }];
-  for (const endMs = performance.now() + SLICE_MS; performance.now() < endMs;) {
+  for (const endMs = performance.now() + sliceMs; performance.now() < endMs;) {
     await Bun.sleep(LOOK_MS);
     const bytes = await job.progress(site);
     if (bytes > advances.at(-1)!.bytes) advances.push({ bytes, atMs: performance.now() });
@@ -78,7 +84,7 @@ async function slice(job: Job, entry: string): Promise<Slice> {
   if (job.skipsAhead === true) await volume?.limit({ ...UNLIMITED, latencyMs: limits!.latencyMs });
   await job.start(site);
   await volume?.limit(limits!);
-  const [{ errors, latencyUs }, jobMibPerSecond] = await Promise.all([steadyLoad(site, SLICE_MS), rateOf(job, site)]);
+  const [{ errors, latencyUs }, jobMibPerSecond] = await Promise.all([steadyLoad(site, sliceMs), rateOf(job, site)]);
   if ((errors ?? 0) > 0) throw new Error(`${errors} produce requests failed`);
   await volume?.limit(UNLIMITED);
   return { p50Ms: latencyUs.p50 / 1_000, p99Ms: latencyUs.p99 / 1_000, jobMibPerSecond };

@@ -3,6 +3,7 @@ import { brokersOf, bytesOf, chunksOf, partitionLogsOf } from "../../tools/backu
 import type { Manifest } from "../../tools/backup/manifest.ts";
 import { isoTime } from "../../tools/backup/restore_plan.ts";
 import { takeBackup } from "../../tools/backup/take_backup.ts";
+import type { Tools } from "../../tools/backup/tools.ts";
 import { damagedChunks } from "../../tools/backup/verify.ts";
 import { bytesText, counted } from "../../tools/shell/units.ts";
 import { systemDisk } from "../../io/system/disk_system.ts";
@@ -60,12 +61,13 @@ async function backUp(flags: Flags, positionals: readonly string[], terminal: Te
     flags.has("keep")
       ? ((await new RemoteVerifier(undefined).verify(0, manifest)).gaps ?? remotePartsOf(manifest))
       : [];
-  const made = await withBackups(target, "write", terminal, async (tools) => {
+  const take = async (tools: Tools) => {
     const { id, manifest, removed } = await takeBackup(tools, node, { ...options, unstoredOf });
     const omissions = omissionsOf(manifest);
     const lacking = { ...(manifest.lacks && { lacks: manifest.lacks }), ...(omissions.length > 0 && { omissions }) };
     return { backup: id, ...summaryOf(manifest), addedBytes: tools.repository.addedBytes, removed, ...lacking };
-  });
+  };
+  const made = await withBackups(target, "write", terminal, take, dirs);
   const sizes = `${bytesText(made.bytes)}, ${bytesText(made.addedBytes)} new`;
   const gone = made.removed.length === 0 ? "" : `; removed backup ${made.removed.join(", ")}`;
   const line = `backup ${made.backup} of ${made.time}: ${counted(made.partitions, "partition")}, ${sizes}`;

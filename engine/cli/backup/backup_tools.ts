@@ -17,6 +17,7 @@ import { counted } from "../../tools/shell/units.ts";
 import { checkLocalPath } from "../../tools/shell/local_path.ts";
 import { defaultBucket, parseS3Url } from "../../core/config/remote_settings.ts";
 import { openObjects, storeSetup } from "../../io/objects/open_objects.ts";
+import { BackupPace } from "../../tools/backup/backup_pace.ts";
 import type { BackupPlace } from "../../tools/backup/backup_place.ts";
 import { BucketPlace } from "../../tools/backup/bucket_place.ts";
 import { FolderPlace } from "../../tools/backup/folder_place.ts";
@@ -27,9 +28,10 @@ export async function withBackups<Result>(
   access: "read" | "write",
   terminal: Terminal,
   work: (tools: Tools) => Result | Promise<Result>,
+  dataDirs: readonly string[] = [],
 ): Promise<Result> {
   const clock = new SystemClock();
-  const place = openPlace(folder, access, clock);
+  const place = openPlace(folder, access, clock, dataDirs);
   const repository = new Repository(place);
   const bars = new Map<string, Progress>();
   const mayEnd = keepProcessAlive();
@@ -55,14 +57,24 @@ export async function withBackups<Result>(
   }
 }
 
-function openPlace(folder: string, access: "read" | "write", clock: SystemClock): BackupPlace {
+function openPlace(
+  folder: string,
+  access: "read" | "write",
+  clock: SystemClock,
+  dataDirs: readonly string[],
+): BackupPlace {
   const [url, random] = [parseS3Url(folder), new SystemRandom()];
   if (url !== null) {
     const objects = openObjects(storeSetup(defaultBucket(url.bucket)), clock, random);
     return new BucketPlace(objects, url.prefix, clock, random);
   }
   if (access === "write") requireWritable(resolve(folder));
-  return new FolderPlace(systemDisk({ readOnly: access === "read" }), resolve(folder));
+  const disk = systemDisk({ readOnly: access === "read" });
+  return new FolderPlace(
+    disk,
+    resolve(folder),
+    dataDirs.map((dir) => new BackupPace(disk, dir, clock)),
+  );
 }
 
 /** Returns the real paths of a node's data directories. Throws UsageError if they overlap each other or `folder`. */

@@ -31,7 +31,8 @@ const WRITE_TRIPS = commitOf([0]).trips;
 
 /**
  * Background: the gate through which compaction, the scrub, moves, uploads and backups reach one volume. Cold reads and
- * writes share one rate (background_pace.ts), and take turns. Unless it `isPacing`, each call does its work at once and in one piece.
+ * writes share one rate (background_pace.ts), and take turns. Unless it `isPacing`, each call does its work at once
+ * and in one piece.
  *
  * Errors: those of the work, and of the job's `sleep`.
  */

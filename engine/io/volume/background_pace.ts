@@ -55,8 +55,9 @@ const INTERVAL_MS_MAX = 100;
 const SMOOTHING_MS = 1_000;
 
 /** Also true until its first fsync. */
-export function isFast({ bytesLimit, latencyMs }: VolumeEstimate, nowMs: number): boolean {
-  return latencyMs <= FAST_LATENCY_MS_MAX && budgetOf(bytesLimit, nowMs) >= FAST_BYTES_PER_MS;
+export function isFast({ bytesLimit, knowsLatency, latencyMs }: VolumeEstimate, nowMs: number): boolean {
+  // An fsync of a growing file takes several writes.
+  return latencyMs <= FAST_LATENCY_MS_MAX * (knowsLatency ? 1 : 2) && budgetOf(bytesLimit, nowMs) >= FAST_BYTES_PER_MS;
 }
 
 /** Bytes for each millisecond. */

@@ -19,7 +19,7 @@ const BUSY_SHARE = 0.85;
 
 /** The write path may act on a guess. A report has only limits at which writes have lately queued. */
 export function reportOf(estimate: VolumeEstimate, nowMs: number): VolumeReport {
-  const { bound, busyShare, latencyMs, load } = estimate;
+  const { bound, busyShare, knowsLatency, latencyMs, load } = estimate;
   const limits = {
     bytes: measured(estimate.bytesLimit, load.bytesPerMs, nowMs),
     requests: measured(estimate.requestsLimit, load.requestsPerMs, nowMs),
@@ -27,7 +27,7 @@ export function reportOf(estimate: VolumeEstimate, nowMs: number): VolumeReport 
   const isAtLimit = (bound === "bytes" || bound === "requests") && limits[bound] !== null;
   return {
     bound: isAtLimit ? bound : busyShare >= BUSY_SHARE ? "latency" : null,
-    latencyMs: latencyMs === 0 ? null : latencyMs,
+    latencyMs: knowsLatency ? latencyMs : null,
     bytesPerSecond: Math.round(load.bytesPerMs * 1000),
     requestsPerSecond: Math.round(load.requestsPerMs * 1000),
     bytesPerSecondMax: limits.bytes,

@@ -3,6 +3,7 @@ import { UsageError } from "../../core/model/errors.ts";
 import type { Disk } from "../../io/disk.ts";
 import { LOCK_FILE } from "../../storage/log/directory_names.ts";
 import { SHARED_SYNC_MIN } from "../../storage/segment/syncer.ts";
+import type { BackupPace } from "./backup_pace.ts";
 import type { BackupLock, BackupPlace } from "./backup_place.ts";
 
 const OWN_NAMES: readonly string[] = ["manifests", "chunks", LOCK_FILE, "lost+found"];
@@ -11,9 +12,12 @@ const OWN_NAMES: readonly string[] = ["manifests", "chunks", LOCK_FILE, "lost+fo
 export class FolderPlace implements BackupPlace {
   readonly name: string;
   readonly #disk: Disk;
+  readonly #paces: readonly BackupPace[];
   readonly #unsynced = new Set<string>();
 
-  constructor(disk: Disk, dir: string) {
+  /** `paces`: of the data directories, for a folder that shares a volume with one of them. */
+  constructor(disk: Disk, dir: string, paces: readonly BackupPace[] = []) {
+    this.#paces = paces;
     this.#disk = disk;
     this.name = dir;
   }
@@ -57,7 +61,9 @@ export class FolderPlace implements BackupPlace {
     const isNew = found === null || Buffer.compare(found, bytes) !== 0;
     if (isNew) {
       this.#disk.makeDirectory(folderOf(path));
-      await writeFile(this.#disk, path, [bytes]);
+      const fileSystem = this.#disk.fileSystemOf?.(this.name) ?? NaN;
+      const pace = this.#paces.find(({ dir }) => this.#disk.fileSystemOf?.(dir) === fileSystem);
+      await writeFile(this.#disk, path, [bytes], pace);
     }
     this.#unsynced.add(path);
     return isNew;
@@ -95,11 +101,12 @@ function folderOf(path: string): string {
   return path.slice(0, path.lastIndexOf("/"));
 }
 
-/** Replaces any existing file. Does not fsync. */
+/** Replaces any existing file. It need not be durable afterwards. */
 export async function writeFile(
   disk: Disk,
   path: string,
   pieces: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
+  pace?: BackupPace,
 ): Promise<void> {
   disk.remove(path);
   const file = disk.file(path);
@@ -107,7 +114,8 @@ export async function writeFile(
     file.create();
     let position = 0;
     for await (const piece of pieces) {
-      if (piece.length > 0) file.write([piece], position);
+      if (pace !== undefined) await pace.write(file, piece, position);
+      else if (piece.length > 0) file.write([piece], position);
       position += piece.length;
     }
   } finally {

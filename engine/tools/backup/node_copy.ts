@@ -29,7 +29,7 @@ import { readRestoredFrom } from "./restored_from.ts";
 import { beginningOf, withHistory } from "./saved_history.ts";
 import { imageAt, isKnown } from "./saved_metadata.ts";
 import { znodesAt } from "./saved_znodes.ts";
-import { PacedReads } from "./paced_reads.ts";
+import { BackupPace } from "./backup_pace.ts";
 import { SegmentCopier, listSegments } from "./segment_copier.ts";
 import type { Tools } from "./tools.ts";
 import { Overtaken, Unsteady, retryUntilConsistent } from "./unsteady.ts";
@@ -70,7 +70,7 @@ export class NodeCopy {
   constructor(tools: Tools, node: LiveNode, onCopied: (byteCount: number) => void) {
     this.node = node;
     this.#tools = tools;
-    const paced = node.directories.map(({ path }) => new PacedReads(node.disk, path, tools.clock));
+    const paced = node.directories.map(({ path }) => new BackupPace(node.disk, path, tools.clock));
     this.#copier = new SegmentCopier(node.disk, tools.repository, onCopied, paced);
   }
 

@@ -7,7 +7,7 @@ import { BATCH_HEADER_BYTES, batchBytesOf } from "../../core/model/record_batch.
 import { scans } from "../../io/scans.ts";
 import { bytesOf, endOfLog } from "./manifest.ts";
 import type { SavedSegment } from "./manifest.ts";
-import type { PacedReads } from "./paced_reads.ts";
+import type { BackupPace } from "./backup_pace.ts";
 import type { Repository } from "./repository.ts";
 import { Overtaken, Unsteady } from "./unsteady.ts";
 import type { JournaledRun } from "../../storage/segment/journaled_run.ts";
@@ -40,13 +40,13 @@ export class SegmentCopier {
   readonly #disk: Disk;
   readonly #repository: Repository;
   readonly #onBytes: (count: number) => void;
-  readonly #paced: readonly PacedReads[];
+  readonly #paced: readonly BackupPace[];
   readonly #scan = new RunScan();
   /** Copied segments, keyed by log and file identity. */
   readonly #known = new Map<string, SavedSegment>();
   #journaled = new Map<string, JournaledRun>();
 
-  constructor(disk: Disk, repository: Repository, onBytes: (count: number) => void, paced: readonly PacedReads[] = []) {
+  constructor(disk: Disk, repository: Repository, onBytes: (count: number) => void, paced: readonly BackupPace[] = []) {
     this.#paced = paced;
     this.#disk = disk;
     this.#repository = repository;

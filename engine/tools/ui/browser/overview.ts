@@ -22,7 +22,7 @@ const COLUMNS: readonly Column<BusyTopic>[] = [
 const VOLUME_COLUMNS: readonly Column<VolumeRow>[] = [
   { title: "Directory", cell: ({ dir }) => h("code", {}, dir) },
   { title: "State", cell: boundBadge },
-  { title: "Synced", look: "number", cell: (row) => withLimit(flow, row.bytesPerSecond, row.bytesPerSecondMax) },
+  { title: "Synced", look: "number wide", cell: (row) => withLimit(flow, row.bytesPerSecond, row.bytesPerSecondMax) },
   {
     title: "Requests, estimated",
     look: "number wide",

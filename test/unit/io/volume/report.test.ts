@@ -10,6 +10,7 @@ import { seriesOf } from "../../../support/scrape.ts";
 const FULL: VolumeEstimate = {
   ...UNKNOWN_VOLUME,
   latencyMs: 1,
+  knowsLatency: true,
   bytesLimit: { perMs: 125_000, reachedMs: 0 },
   load: { bytesPerMs: 120_000, requestsPerMs: 0.6 },
   busyShare: 1,
@@ -39,8 +40,8 @@ test("the metrics name the bound, and have only the limit that was measured", ()
   });
 });
 
-test("an unused volume has no bound, latency or limit", () => {
-  const metrics = metricsOf(UNKNOWN_VOLUME);
+test("a volume that has only seen a few fsyncs has no bound, latency or limit", () => {
+  const metrics = metricsOf({ ...UNKNOWN_VOLUME, latencyMs: 4 });
   expect(Object.keys(metrics).filter((name) => !/^(bound|load)/.test(name))).toEqual([]);
   expect(new Set(Object.values(metrics))).toEqual(new Set([0]));
 });

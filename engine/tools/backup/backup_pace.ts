@@ -2,7 +2,7 @@ import { DiskFault } from "../../core/model/errors.ts";
 import { pause } from "../../io/clock.ts";
 import type { Clock } from "../../io/clock.ts";
 import { DIRECT_BLOCK_BYTES } from "../../io/disk.ts";
-import type { Disk } from "../../io/disk.ts";
+import type { Disk, DiskFile } from "../../io/disk.ts";
 import { Background, isCold } from "../../io/volume/background.ts";
 import { UNKNOWN_VOLUME } from "../../io/volume/estimate.ts";
 import type { VolumeEstimate } from "../../io/volume/estimate.ts";
@@ -13,12 +13,10 @@ const PROBE_INTERVAL_MS = 1_000;
 const PROBES = 3;
 
 /**
- * PacedReads: a backup's Background for one data directory. The node's acks and fsyncs are in another process, so it
+ * BackupPace: a backup's Background for one data directory. The node's acks and fsyncs are in another process, so it
  * assumes acks while the directory has a lock file, and takes the volume's latency from small direct reads.
- *
- * Errors: none. The caller's own read meets them.
  */
-export class PacedReads {
+export class BackupPace {
   readonly dir: string;
   estimate: VolumeEstimate = UNKNOWN_VOLUME;
   readonly #disk: Disk;
@@ -38,13 +36,13 @@ export class PacedReads {
     });
   }
 
-  /** Brings the range into the page cache, unless the caller may as well read it at once. */
+  /** Brings the range into the page cache, unless the caller may as well read it at once. It never fails. */
   async prepare(path: string, position: number, length: number): Promise<void> {
     if (length <= 0) return;
     const file = this.#disk.file(path);
     try {
       if (!isCold(file, position, length)) return;
-      if (this.#clock.monotonicMs() - this.#probedMs >= PROBE_INTERVAL_MS) await this.#probe();
+      await this.#probe();
       if (this.#background.isPacing) await this.#background.warm(file, position, length, pause);
     } catch (error) {
       if (!(error instanceof DiskFault)) throw error; // the node may have renamed the file
@@ -53,7 +51,20 @@ export class PacedReads {
     }
   }
 
+  /** Writes to a file on the directory's volume. Rejects with DiskFault. */
+  async write(file: DiskFile, bytes: Uint8Array, start: number): Promise<void> {
+    const background = this.#background;
+    await this.#probe();
+    for (let position = 0, dirtyBytes = 0; position < bytes.length;) {
+      const piece = bytes.subarray(position, background.isPacing ? position + background.writeBytes : undefined);
+      file.write([piece], start + position);
+      position += piece.length;
+      dirtyBytes = await background.writeBack(file, dirtyBytes + piece.length, pause);
+    }
+  }
+
   async #probe(): Promise<void> {
+    if (this.#clock.monotonicMs() - this.#probedMs < PROBE_INTERVAL_MS) return;
     this.#probedMs = this.#clock.monotonicMs();
     if (!this.#disk.exists(`${this.dir}/${LOCK_FILE}`)) return;
     this.#timesSeenRunning++;
@@ -63,7 +74,7 @@ export class PacedReads {
         const startMs = this.#clock.monotonicMs();
         await reader.read(0, DIRECT_BLOCK_BYTES);
         const latencyMs = Math.min(this.estimate.latencyMs || Infinity, this.#clock.monotonicMs() - startMs);
-        this.estimate = { ...this.estimate, latencyMs };
+        this.estimate = { ...this.estimate, latencyMs, knowsLatency: true };
       }
     } finally {
       reader.close();
