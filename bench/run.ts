@@ -19,6 +19,7 @@ const SUITES: Readonly<Record<string, string>> = {
   zookeeper: "an ensemble beside Apache ZooKeeper",
   tiered: "tiered storage against SeaweedFS",
   security: "the cost of TLS, ACLs and unauthenticated clients",
+  background: "an ack's latency on a cloud volume beside compaction, the scrub, moves, uploads and backups",
   scrub: "produce latency with and without the scrub",
   metrics: "a large scrape (page), and its effect on clients (cost)",
   backup: "backup, verify and restore, beside cp and sync",

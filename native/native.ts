@@ -212,6 +212,7 @@ export interface NativeCapabilities {
 export const FALLOCATE_GROW = 0;
 export const FALLOC_FL_KEEP_SIZE = 1;
 
+export const FADVISE_NORMAL = 0;
 export const FADVISE_RANDOM = 1;
 export const FADVISE_WILLNEED = 3;
 export const FADVISE_DONTNEED = 4;

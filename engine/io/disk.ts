@@ -192,8 +192,8 @@ export interface FileReader {
   readCached(target: Uint8Array, targetAt: number, length: number, position: number): number;
   /** Whether reading the range would not wait for the disk. True where that cannot be told. */
   isResident(position: number, length: number): boolean;
-  /** Reads the range into the page cache, off the loop. */
-  warm(position: number, length: number): Promise<void>;
+  /** Reads the range into the page cache, off the loop. `isExact`: without the kernel's readahead. */
+  warm(position: number, length: number, isExact?: boolean): Promise<void>;
   /** The descriptor, pinned until `giveBack`: for sendfile. Pairs may nest. */
   borrow(): number;
   giveBack(): void;

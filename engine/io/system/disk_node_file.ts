@@ -3,7 +3,13 @@ import { alignedBytes } from "../../../native/builtins.ts";
 import { afterDriveFlush } from "../../../native/drive_cache.ts";
 import { EAGAIN, NativeError, errnoName } from "../../../native/errno.ts";
 import type { MappedFile } from "../../../native/mapped_file.ts";
-import { FADVISE_DONTNEED, FALLOC_FL_KEEP_SIZE, FALLOCATE_GROW } from "../../../native/native.ts";
+import {
+  FADVISE_DONTNEED,
+  FADVISE_NORMAL,
+  FADVISE_RANDOM,
+  FALLOC_FL_KEEP_SIZE,
+  FALLOCATE_GROW,
+} from "../../../native/native.ts";
 import type { Native } from "../../../native/native.ts";
 import type { DirectWrite } from "../../../native/io_threads.ts";
 import { isUnavailable } from "../../../native/refusals.ts";
@@ -407,16 +413,17 @@ export class NodeDiskFile implements DiskFile {
     this.#context.native.fadvise(this.#use(), start, end - start, FADVISE_DONTNEED);
   }
 
-  async warm(position: number, length: number): Promise<void> {
+  async warm(position: number, length: number, isExact = false): Promise<void> {
     this.#checkOpen("read");
-    const { latch, scratch } = this.#context;
+    const { latch, native, scratch } = this.#context;
     await this.#opened(async (fd) => {
       const target = scratch.bytes;
       const end = position + length;
       for (let at = position; at < end; ) {
         const step = Math.min(end - at, WARM_STEP_BYTES);
         const read = { fd, path: this.path, target, length: step, position: at };
-        const count = await readLater(latch, read);
+        if (isExact) native.fadvise(fd, 0, 0, FADVISE_RANDOM);
+        const count = await readLater(latch, read).finally(() => isExact && native.fadvise(fd, 0, 0, FADVISE_NORMAL));
         if (count === 0) return;
         at += count;
       }

@@ -99,8 +99,8 @@ export class TailedFile implements SegmentFile {
     return (stored === 0 && length > 0) || this.#file.isResident(position, stored);
   }
 
-  warm(position: number, length: number): Promise<void> {
-    return this.#file.warm(position, length);
+  warm(position: number, length: number, isExact?: boolean): Promise<void> {
+    return this.#file.warm(position, length, isExact);
   }
 
   borrow(): number {
