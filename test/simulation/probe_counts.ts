@@ -15,6 +15,7 @@ const SEEDS_MIN: Readonly<Record<Probe, number>> = {
   "recovery finds a damaged log": SHORT,
   "damaged replica is fetched again": SHORT,
   "journal file outgrows its size": FULL,
+  "journal file is prefilled": SHORT,
   "a journal block overtakes another": SHORT,
   "a log has several syncs in flight": SHORT,
   "logs commit in a round": SHORT,

@@ -33,6 +33,7 @@ export function drawTuning(world: World): Tuning {
     pinnedBytesMax: [DEFAULT, DEFAULT, 2 * KIB],
     pieceBytes: [DEFAULT, DEFAULT, 200],
     sweepMs: [DEFAULT, 20, 2_000],
+    prefillBytesMax: [0, 512 * KIB],
     roundBytesMin: [0, 0, 100],
     volume: [DEFAULT, changingVolume(world, 20), changingVolume(world, 2_000), changingVolume(world, 20_000)],
   });

@@ -7,6 +7,7 @@ export type Probe =
   | "recovery finds a damaged log"
   | "damaged replica is fetched again"
   | "journal file outgrows its size"
+  | "journal file is prefilled"
   | "a journal block overtakes another"
   | "a log has several syncs in flight"
   | "logs commit in a round"

@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
 import { alignedBytes } from "../../../native/builtins.ts";
 import { afterDriveFlush } from "../../../native/drive_cache.ts";
-import { EAGAIN, NativeError, errnoName } from "../../../native/errno.ts";
+import { EAGAIN, errnoName } from "../../../native/errno.ts";
 import type { MappedFile } from "../../../native/mapped_file.ts";
 import {
   FADVISE_DONTNEED,
@@ -25,6 +25,7 @@ import type { PendingSyncs } from "../pending_syncs.ts";
 import { commitOf, transferOf } from "../volume/volume.ts";
 import type { Volume } from "../volume/volume.ts";
 import type { WriteBack } from "./write_back.ts";
+import { errorOf, settleSync } from "./sync_result.ts";
 import type { DiskThreads } from "./disk_threads.ts";
 import { writeWhole, writeWholeBeside } from "./whole_write.ts";
 import { openDataFile, openDataFileOn } from "./open_data_file.ts";
@@ -629,10 +630,6 @@ function syncBeside(native: Native, fd: number, bytes: number, done: SyncEnded):
   if (!isTaken) fs.fdatasync(fd, afterDriveFlush(fd, done));
 }
 
-export function errorOf(syncResult: number): NativeError | null {
-  return syncResult < 0 ? new NativeError("fdatasync", syncResult) : null;
-}
-
 function truncateLater(latch: FaultLatch, fd: number, size: number, path: string): Promise<void> {
   return new Promise((resolve, reject) => {
     fs.ftruncate(fd, size, (error) => {
@@ -647,22 +644,6 @@ export function syncLater(latch: FaultLatch, fd: number, path: string): Promise<
   return new Promise((resolve, reject) => {
     fs.fsync(fd, afterDriveFlush(fd, (error) => settleSync(latch, path, error, resolve, reject)));
   });
-}
-
-/**
- * A sync that succeeded beside one that failed proves nothing: the kernel reports a lost page to one
- * of them only. So every sync that ends after the latch fails.
- */
-export function settleSync(
-  latch: FaultLatch,
-  path: string,
-  error: unknown,
-  resolve: () => void,
-  reject: (fault: unknown) => void,
-): void {
-  if (error != null) latch.capture(SYNC_STAGE, path, error);
-  if (latch.fault !== null) reject(latch.fault);
-  else resolve();
 }
 
 interface LaterRead {

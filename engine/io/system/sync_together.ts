@@ -1,6 +1,6 @@
 import { allOf } from "../async/wait.ts";
 import { commitOf } from "../volume/volume.ts";
-import { errorOf, settleSync } from "./disk_node_file.ts";
+import { errorOf, settleSync } from "./sync_result.ts";
 import type { BegunSync, FileContext, NodeDiskFile } from "./disk_node_file.ts";
 
 /** See Disk.syncTogether. Files that are not open, and all where no sync thread is free, are fsynced one by one. */

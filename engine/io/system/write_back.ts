@@ -1,10 +1,13 @@
 import { NativeError } from "../../../native/errno.ts";
+import type { Native } from "../../../native/native.ts";
 import { isUnavailable } from "../../../native/refusals.ts";
 import { ignore } from "../async/wait.ts";
 import { DIRECT_BLOCK_BYTES } from "../disk.ts";
+import type { FaultLatch } from "../disk_fault.ts";
+import type { PendingSyncs } from "../pending_syncs.ts";
 import { transferOf } from "../volume/volume.ts";
-import { settleSync } from "./disk_node_file.ts";
-import type { FileContext } from "./disk_node_file.ts";
+import type { Volume } from "../volume/volume.ts";
+import { settleSync } from "./sync_result.ts";
 import type { DirtyRun } from "./sync_pace.ts";
 
 /** A volume that has reached its limit gets steps that take it about two milliseconds. */
@@ -12,12 +15,19 @@ const STEP_MS = 2;
 const STEP_BYTES_MIN = 256 * 1024;
 const STEP_BYTES_MAX = 1 << 20;
 
+interface DiskParts {
+  readonly native: Native;
+  readonly latch: FaultLatch;
+  readonly pendingSyncs: PendingSyncs;
+  readonly volume: Volume;
+}
+
 /** Writes dirty pages back for one disk, one small step at a time, so that an fsync never queues behind many. */
 export class WriteBack {
   #last: Promise<unknown> = Promise.resolve();
 
   /** Moves the start of the run on, up to where it ends now. It gives up where there is no thread or system call. */
-  run(context: FileContext, fd: number, path: string, run: DirtyRun): Promise<void> {
+  run(context: DiskParts, fd: number, path: string, run: DirtyRun): Promise<void> {
     const { end } = run;
     const ended = this.#last.then(async () => {
       while (run.start < Math.min(end, run.end) && (await step(context, fd, path, run)));
@@ -27,7 +37,7 @@ export class WriteBack {
   }
 }
 
-async function step(context: FileContext, fd: number, path: string, run: DirtyRun): Promise<boolean> {
+async function step(context: DiskParts, fd: number, path: string, run: DirtyRun): Promise<boolean> {
   const { latch, native, pendingSyncs, volume } = context;
   const threads = latch.fault === null ? native.ioThreads() : null;
   if (threads?.hasSyncThread() !== true) return false;

@@ -134,6 +134,11 @@ export function nextEstimate(before: VolumeEstimate, window: VolumeWindow): Volu
   return { ...atLimit(next, endMs), queuedWindows: before.queuedWindows + 1 };
 }
 
+/** Whether no write has had to queue lately. */
+export function hasRoom({ overdueShare }: VolumeEstimate): boolean {
+  return overdueShare < PRESSED_SHARE;
+}
+
 /** What may be asked of the volume for each millisecond. It stays near the limit at first, and then grows quickly. */
 export function budgetOf(limit: Limit | null, nowMs: number): number {
   return limit === null ? Infinity : limit.perMs * (1 + ((nowMs - limit.reachedMs) / DOUBLING_MS) ** 3);

@@ -46,7 +46,10 @@ export function addUpkeep(page: Exposition, directories: readonly DirectoryFigur
   const blocks = page.counter("millrace_journal_syncs_total", "Journal fsyncs");
   const entries = page.counter("millrace_journal_entries_total", "Log fsyncs that the journal replaced");
   const bytes = page.counter("millrace_journal_written_bytes_total", "Bytes written to the journal");
-  const overlapping = page.counter("millrace_journal_overlapping_syncs_total", "Journal fsyncs that began beside another");
+  const overlapping = page.counter(
+    "millrace_journal_overlapping_syncs_total",
+    "Journal fsyncs that began beside another",
+  );
   const rounds = page.counter("millrace_commit_rounds_total", "Shared fsyncs that left the journal out");
   const backlog = page.gauge("millrace_compaction_backlog_bytes", "Bytes that are due for compaction");
   const cleanings = page.counter("millrace_compactions_total", "Completed log compactions");

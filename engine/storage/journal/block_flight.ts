@@ -21,7 +21,7 @@ interface FlyingBlock {
 
 /**
  * BlockFlight: the journal blocks that are being written, all to one file. They may reach the device in any order, and
- * end in the order in which they began. Replay stops at a missing block, so one that fails takes all later ones with it.
+ * end in the order in which they began. Replay stops at a missing block, so all behind one that fails fail too.
  */
 export class BlockFlight {
   readonly #journaled: Journaled;

@@ -1,8 +1,7 @@
 import { assert } from "../../core/base/assert.ts";
 import { probe } from "../../core/base/probes.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
-import { ignore } from "../../io/async/wait.ts";
-import type { Cancel, Clock } from "../../io/clock.ts";
+import type { Clock } from "../../io/clock.ts";
 import type { Disk, Soon } from "../../io/disk.ts";
 import type { Random } from "../../io/random.ts";
 import { DiskFault, KafkaError } from "../../core/model/errors.ts";
@@ -15,10 +14,12 @@ import type {
 import { JournalBlock, roomForEntry } from "./journal_block.ts";
 import { BLOCK_BYTES_MAX, BLOCK_HEADER_BYTES, PAGE_BYTES, pagesUpTo } from "./journal_format.ts";
 import { JournalPair } from "./journal_pair.ts";
+import { JournalUpkeep } from "./journal_upkeep.ts";
 import { BlockFlight } from "./block_flight.ts";
 import { COMMIT_RULES, firstPlan, planCommit } from "./commit_plan.ts";
 import type { CommitPlan, CommitRules } from "./commit_plan.ts";
 import { RoundTimer } from "./round_timer.ts";
+import { hasRoom } from "../../io/volume/estimate.ts";
 import type { VolumeEstimate } from "../../io/volume/estimate.ts";
 import { WriteBehind } from "./write_behind.ts";
 import { PINNED_BYTES_MIN } from "../../io/pins.ts";
@@ -35,6 +36,8 @@ export interface JournalSettings extends CommitRules {
    * for which everybody would have to wait (bench/load, "durable-1000p-16").
    */
   readonly fileBytesMax: number;
+  /** On a distant volume, so much of each file is written before its first use. */
+  readonly prefillBytesMax: number;
   /** After so long without use, the segments catch up. */
   readonly idleMs: number;
   /** Memory for what the segments do not have yet. */
@@ -57,6 +60,7 @@ export const JOURNAL_DEFAULTS: JournalSettings = {
   ...COMMIT_RULES,
   fileBytes: 64 << 20,
   fileBytesMax: 256 << 20,
+  prefillBytesMax: 64 << 20,
   idleMs: 1_000,
   heldBytesMax: 16 << 20,
   pinnedBytesMax: 32 << 20,
@@ -68,9 +72,6 @@ export const JOURNAL_DEFAULTS: JournalSettings = {
 
 /** Joint commits come from an embedded database, whose journal should stay as small as SQLite's. */
 const JOINT_FILE_BYTES = 8 << 20;
-/** What each of its files keeps after so many idle periods. A node's keep their size: growing slows commits down. */
-const IDLE_FILE_BYTES = 1 << 20;
-const IDLE_LOOKS_TO_SHRINK = 5;
 
 export interface JournalOptions {
   readonly disk: Disk;
@@ -118,6 +119,7 @@ export class Journal implements Syncer {
   readonly #writeBehind: WriteBehind;
   readonly #flight: BlockFlight;
   readonly #rounds: RoundTimer;
+  readonly #upkeep: JournalUpkeep;
   #plan: CommitPlan;
   #waiting: WaitingJob[] = [];
   readonly #tasks: (() => Promise<void>)[] = [];
@@ -127,11 +129,6 @@ export class Journal implements Syncer {
   #ownSyncs = 0;
   #spentBytes = 0;
   #pair: JournalPair | null = null;
-  /** The latest shrinking for idleness. */
-  #shrinking: Promise<void> | null = null;
-  #stopLooking: Cancel | null = null;
-  #isUsed = false;
-  #idleLooks = 0;
   #isClosed = false;
   #isStopped = false;
 
@@ -148,6 +145,16 @@ export class Journal implements Syncer {
     const newBlock = (): JournalBlock => new JournalBlock(dir, blockBytesMax, settings.pinnedFromBytes);
     this.#flight = new BlockFlight(this.journaled, newBlock, this.#dispatch);
     this.#rounds = new RoundTimer(clock, () => clock.atEndOfTick(this.#dispatch));
+    this.#upkeep = new JournalUpkeep({
+      disk,
+      clock,
+      dir,
+      settings,
+      retire: () => this.retire(),
+      alone: (task) => this.#alone(task),
+      wantsPrefill: () => this.#volume.isDistant && hasRoom(this.#volume) && !this.#plan.isShort,
+      freeBuffers: () => this.#flight.freeBuffers(),
+    });
     this.#writeBehind = new WriteBehind(disk, clock, settings);
     this.#files = new FileSyncer(disk, clock, options.sharedSyncMin);
     this.joint = {
@@ -193,7 +200,7 @@ export class Journal implements Syncer {
   }
 
   async close(): Promise<void> {
-    this.#refuseJobs();
+    await this.#refuseJobs();
     await this.retire();
     await this.#alone(() => this.#remove());
     await this.#files.close();
@@ -204,15 +211,14 @@ export class Journal implements Syncer {
     this.#files.stop();
     this.#writeBehind.stop();
     this.#pair?.stop();
-    this.#refuseJobs();
-    return this.#shrinking?.catch(ignore);
+    return this.#refuseJobs();
   }
 
-  #refuseJobs(): void {
+  #refuseJobs(): Soon<void> {
     this.#isClosed = true;
-    this.#stopLooking?.();
     this.#rounds.stopGathering();
     this.#wake();
+    return this.#upkeep.stop();
   }
 
   #closedError(): KafkaError {
@@ -220,6 +226,10 @@ export class Journal implements Syncer {
   }
 
   // Routes
+
+  get #volume(): VolumeEstimate {
+    return (this.#settings.volume ?? this.#options.disk.volume).estimate;
+  }
 
   #isShared({ tail }: SyncJob): boolean {
     return tail !== null && tail.to - tail.from <= this.#plan.entryBytesMax && !this.#isClosed;
@@ -267,7 +277,7 @@ export class Journal implements Syncer {
     const logs = this.#waiting.length;
     if (logs === 0) return this.#rounds.stopGathering();
     const nowMs = this.#options.clock.monotonicMs();
-    const volume = (this.#settings.volume ?? this.#options.disk.volume).estimate;
+    const volume = this.#volume;
     const hasJournal = this.#pair !== null;
     const facts = { nowMs, volume, logs, bytes, ownSyncs: this.#ownSyncs, hasJournal, spentBytes: this.#spentBytes };
     this.#plan = planCommit(this.#plan, facts, this.#settings);
@@ -358,7 +368,7 @@ export class Journal implements Syncer {
       job.begins?.("journal");
       this.#spentBytes += 2 * (tail.to - tail.from);
     }
-    this.#noteUse();
+    this.#upkeep.noteUse(pair);
   }
 
   /** Who hears of it may want the next sync, which begins at once: answers are sent meanwhile. */
@@ -384,7 +394,7 @@ export class Journal implements Syncer {
     const reserving = file.reserve(bytes);
     if (reserving instanceof Promise) await reserving;
     for (const { tail } of entries) if (tail.log.failure !== null) throw tail.log.failure;
-    this.#noteUse();
+    this.#upkeep.noteUse(this.#pair!);
     try {
       const fill = (block: JournalBlock): void => entries.forEach((entry) => block.addUnwritten(entry));
       const failure = await new Promise<Error | null>((ended) => this.#flight.begin(file, entries, fill, ended));
@@ -412,27 +422,6 @@ export class Journal implements Syncer {
     if (this.#pair !== null) return this.#pair.turn();
     this.#pair = await JournalPair.create(disk, dir, random, this.#settings.fileBytesMax);
     if (this.#isStopped) this.#pair.stop();
-  }
-
-  #noteUse(): void {
-    this.#isUsed = true;
-    if (!this.#isClosed) this.#stopLooking ??= this.#options.clock.every(this.#settings.idleMs, () => this.#look());
-  }
-
-  /** Now and then: the logs of a journal that nobody used since the last look settle. */
-  #look(): void {
-    const wasUsed = this.#isUsed;
-    this.#isUsed = false;
-    this.#idleLooks = wasUsed ? 0 : this.#idleLooks + 1;
-    if (!wasUsed) this.retire().then(() => this.#alone(() => (this.#shrinking = this.#shrink()))).catch(ignore);
-  }
-
-  async #shrink(): Promise<void> {
-    if (this.#isClosed || this.#isUsed || this.#idleLooks < IDLE_LOOKS_TO_SHRINK || this.#pair?.isVoid !== true) return;
-    await this.#pair.shrinkTo(this.#options.disk.hasThreads ? this.#settings.fileBytes : IDLE_FILE_BYTES);
-    this.#flight.freeBuffers();
-    this.#stopLooking?.();
-    this.#stopLooking = null;
   }
 
   async #remove(): Promise<void> {

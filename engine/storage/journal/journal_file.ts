@@ -26,7 +26,7 @@ export interface Appending {
 /**
  * JournalFile: one of the two files of a journal, written from front to back, then made void.
  *
- *   0 |-- block --| durableBytes |-- in flight --| #position     | #writtenBytes: behind it the file was never written
+ *   0 |-- block --| durableBytes |-- in flight --| #position    | writtenBytes: the rest was never written
  *
  * Invariants:
  *  J1  `logs` are all logs of which a block tells
@@ -67,7 +67,25 @@ export class JournalFile {
 
   /** For a new file. The second write is a plain one, which shows the disk the latency of its volume. */
   async timeWrite(): Promise<void> {
-    for (const grows of [true, false]) await this.#file.writeDurably({ pages: zeroPage(), zeroBytes: 0, position: 0, grows });
+    const write = { pages: zeroPage(), zeroBytes: 0, position: 0 };
+    for (const grows of [true, false]) await this.#file.writeDurably({ ...write, grows });
+  }
+
+  get writtenBytes(): number {
+    return this.#writtenBytes;
+  }
+
+  /** Whether a block of so many bytes would make it grow. */
+  growsWith(bytes: number): boolean {
+    return this.#position + bytes > this.#writtenBytes;
+  }
+
+  /** Makes a void file a step longer, with zeros. */
+  async grow(): Promise<void> {
+    assert(this.#isVoid, "zeros are written to a journal file in use");
+    const [position, zeroBytes] = [this.#writtenBytes, DIRECT_ZERO_BYTES_MAX - PAGE_BYTES];
+    await this.#file.writeDurably({ pages: zeroPage(), zeroBytes, position, grows: true });
+    this.#writtenBytes = position + DIRECT_ZERO_BYTES_MAX;
   }
 
   get isVoid(): boolean {
@@ -109,7 +127,7 @@ export class JournalFile {
   append({ pages, work }: SealedBlock): Appending {
     assert(pages.length % PAGE_BYTES === 0, "a block that ends within a page", pages.length);
     const end = this.#position + pages.length;
-    const grows = end > this.#writtenBytes;
+    const grows = this.growsWith(pages.length);
     const wantsZeros = grows && pages.length <= ZEROED_BLOCK_BYTES_MAX;
     const room = Math.max(0, Math.floor((this.#bytesMax - end) / PAGE_BYTES) * PAGE_BYTES);
     const zeroBytes = wantsZeros ? Math.min(DIRECT_ZERO_BYTES_MAX, room) : 0;

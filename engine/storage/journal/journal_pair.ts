@@ -21,6 +21,9 @@ export class JournalPair {
   #other: JournalFile;
   readonly #bytesMax: number;
   #settling: Promise<void> | null = null;
+  /** While `#settling` is that of `prefill`; it ends early when somebody waits for the file. */
+  #isPrefilling = false;
+  #isOtherPrefilled = false;
   #isStopped = false;
 
   private constructor(current: JournalFile, other: JournalFile, bytesMax: number) {
@@ -56,6 +59,7 @@ export class JournalPair {
 
   /** A file's turn ends at `fileBytes`, but it may grow further until the logs in the other have caught up. */
   takes(bytes: number, fileBytes: number): boolean {
+    if (this.#isOtherPrefilled && !this.current.isVoid && this.current.growsWith(bytes)) return false;
     if (this.current.hasRoomFor(bytes, fileBytes)) return true;
     if (this.#other.isVoid || !this.current.hasRoomFor(bytes, this.#bytesMax)) return false;
     probe("journal file outgrows its size");
@@ -65,23 +69,44 @@ export class JournalPair {
 
   /** The other file is written from now on, and the logs of this one settle. */
   async turn(): Promise<void> {
-    await this.settleOther();
+    // A prefill may begin while this waits.
+    do await this.settleOther();
+    while (this.#settling !== null);
     const [current, other] = [this.current, this.#other];
     assert(other.isVoid && other.use.generation === current.use.generation + 1, "a journal file is used out of turn");
     [this.current, this.#other] = [other, current];
+    this.#isOtherPrefilled = false;
     this.settleOther().catch(ignore);
   }
 
   /** Resolves when the other file is void. */
   settleOther(): Promise<void> {
+    this.#isPrefilling = false;
     return (this.#settling ??= this.#settle(this.#other).finally(() => (this.#settling = null)));
   }
 
+  /** Writes the other file up to `bytes`, if it is void and while `hasRoom`. Then it takes over from one that grows. */
+  prefill(bytes: number, hasRoom: () => boolean): void {
+    const file = this.#other;
+    if (this.#settling !== null || !file.isVoid || file.writtenBytes >= bytes) return;
+    const fill = async (): Promise<void> => {
+      while (this.#isPrefilling && !this.#isStopped && file.writtenBytes < bytes && hasRoom()) await file.grow();
+      this.#isOtherPrefilled = file.writtenBytes >= bytes;
+      if (this.#isOtherPrefilled) probe("journal file is prefilled");
+    };
+    this.#isPrefilling = true;
+    this.#settling = fill()
+      .catch(ignore)
+      .finally(() => (this.#settling = null));
+  }
+
   async shrinkTo(bytes: number): Promise<void> {
+    await this.settleOther();
     for (const file of [this.current, this.#other]) await file.shrinkTo(bytes);
   }
 
   async remove(): Promise<void> {
+    await this.settleOther();
     for (const file of [this.current, this.#other]) await file.remove();
   }
 

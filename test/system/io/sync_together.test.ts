@@ -3,12 +3,13 @@ import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { constants, tmpdir } from "node:os";
 import { DiskFault } from "../../../engine/core/model/errors.ts";
-import { native, nodeDisk, outcomeOf } from "../../support/log_harness.ts";
+import { native, nodeDisk } from "../../support/log_harness.ts";
 import { VOLUMES } from "../../support/simulated/volumes.ts";
 
 const KIB = 1024;
 const threads = native.ioThreads()!;
 const withThreads = test.skipIf(threads === null);
+const faultOf = (work: Promise<void>) => work.catch((fault: unknown) => fault);
 let dir: string;
 beforeEach(() => void (dir = mkdtempSync(`${tmpdir()}/millrace-round-`)));
 afterEach(() => rmSync(dir, { recursive: true }));
@@ -39,7 +40,7 @@ test("a round with a file that cannot be fsynced fails, and latches the disk", a
   using world = written(2, KIB);
   const refusing = world.disk.file("/dev/null");
   refusing.write([new Uint8Array(1)], 0);
-  expect(await outcomeOf(world.disk.syncTogether([...world.files, refusing]))).toBeInstanceOf(DiskFault);
+  expect(await faultOf(world.disk.syncTogether([...world.files, refusing]))).toBeInstanceOf(DiskFault);
   refusing.close();
   expect(world.disk.fault).not.toBeNull();
 });
@@ -65,6 +66,6 @@ withThreads("a distant volume that is full gets dirty pages in small steps, and 
 withThreads("a step that fails latches the disk, because the next fsync would not report it", async () => {
   using _ = spyOn(threads, "writeBack").mockImplementation((_fd, _at, _bytes, done) => done(-constants.errno.EIO, 1));
   using world = written(1, 600 * KIB, VOLUMES.distant);
-  expect(await outcomeOf(world.files[0]!.writeBack(0))).toBeInstanceOf(DiskFault);
-  expect(await outcomeOf(world.files[0]!.sync())).toBe(world.disk.fault!);
+  expect(await faultOf(world.files[0]!.writeBack(0))).toBeInstanceOf(DiskFault);
+  expect(await faultOf(world.files[0]!.sync())).toBe(world.disk.fault!);
 });

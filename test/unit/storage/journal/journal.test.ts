@@ -12,6 +12,7 @@ import type { Log } from "../../../../engine/storage/log/log.ts";
 import { DiskFault } from "../../../../engine/core/model/errors.ts";
 import type { Offset } from "../../../../engine/core/model/offsets.ts";
 import { hasJournalEntries } from "../../../support/journal_entries.ts";
+import { VOLUMES } from "../../../support/simulated/volumes.ts";
 import { DATA, formattedDisk, openDirectory } from "../../../support/directory_harness.ts";
 import type { OpenedDirectory } from "../../../support/directory_harness.ts";
 import { EAGER_JOURNAL, appended, batchOfSize, makeBatch, microtasks, outcomeOf, readValues } from "../../../support/log_harness.ts";
@@ -68,7 +69,7 @@ describe("logs share a sync", () => {
     expect(syncs()).toHaveLength(3); // once is no habit
     expect(disk.exists(JOURNAL)).toBe(false);
     await settled();
-    expect(syncs()).toEqual([...RECEIPTS, ...TIMED, JOURNAL, DATA, `${JOURNAL}/0`]);
+    expect(syncs()).toEqual([...RECEIPTS, JOURNAL, DATA, ...TIMED, `${JOURNAL}/0`]);
     await settled();
     expect(syncs()).toEqual([`${JOURNAL}/0`]);
     await settled(2);
@@ -86,7 +87,7 @@ describe("logs share a sync", () => {
     clock.advance(2_000);
     await settled();
     expect(disk.exists(JOURNAL)).toBe(true);
-    expect(syncs()).toEqual([...RECEIPTS, ...TIMED, JOURNAL, DATA, `${JOURNAL}/0`]);
+    expect(syncs()).toEqual([...RECEIPTS, JOURNAL, DATA, ...TIMED, `${JOURNAL}/0`]);
   });
 
   test("but not with a log that appended much", async () => {
@@ -190,6 +191,37 @@ test("an idle journal is emptied, and a burst after a minute costs one sync", as
   syncs();
   await settled();
   expect(syncs()).toEqual([`${JOURNAL}/1`]);
+});
+
+test("on a distant volume, a node fills its journal ahead, and then no block makes a file grow", async () => {
+  const sizes = { fileBytes: 1 << 20, fileBytesMax: 1 << 20 };
+  const volume = { estimate: VOLUMES.distant };
+  const { clock, disk, settled } = await world(3, { ...EAGER_JOURNAL, ...sizes, volume });
+  disk.whileWorking = () => null;
+  disk.useThreads();
+  const fileSizes = () => ["0", "1"].map((name) => disk.fileSize(`${JOURNAL}/${name}`));
+  await settled();
+  clock.advance(1_000);
+  await microtasks();
+  expect(fileSizes()).toEqual([260 * 1024, 1 << 20]);
+  for (let block = 0; block < 100; block++) await settled();
+  expect(fileSizes()).toEqual([260 * 1024, 1 << 20]);
+});
+
+test("an idle journal gives its space back to a disk that is nearly full", async () => {
+  const sizes = { fileBytes: 4 << 20, fileBytesMax: 4 << 20 };
+  for (const [capacityBytes, isKept] of [[Infinity, true], [100 << 20, false]] as const) {
+    const { clock, disk, settled } = await world(3, { ...EAGER_JOURNAL, ...sizes });
+    disk.whileWorking = () => null;
+    disk.useThreads();
+    for (let block = 0; block < 400; block++) await settled();
+    disk.capacityBytes = capacityBytes;
+    for (let look = 0; look < 8; look++) {
+      clock.advance(1_000);
+      await microtasks();
+    }
+    expect(disk.fileSize(`${JOURNAL}/0`) > 1 << 20).toBe(isKept);
+  }
 });
 
 describe("a journal goes", () => {

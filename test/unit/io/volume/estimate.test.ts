@@ -1,7 +1,7 @@
 /** What a Volume concludes from a model of a cloud volume: one latency, and budgets of bytes and requests. */
 import { expect, test } from "bun:test";
-import { budgetOf } from "../../../engine/io/volume/estimate.ts";
-import { Volume, transferOf } from "../../../engine/io/volume/volume.ts";
+import { budgetOf } from "../../../../engine/io/volume/estimate.ts";
+import { Volume, transferOf } from "../../../../engine/io/volume/volume.ts";
 
 const KIB = 1024;
 const GP3 = { latencyMs: 1, bytesPerMs: 131_000, requestsPerMs: 3 };
