@@ -93,6 +93,9 @@ const LATE_MS_MAX = 8_000;
 /** Beyond the default retention of records, offsets and transactional IDs. */
 const WRONG_CLOCK_MS = 21 * 86_400_000;
 const HUNG_MS_MAX = 15_000;
+/** In bytes a second. */
+const WEAK_VOLUMES = [200_000, 500_000, 1_500_000];
+const THROTTLED_MS_MAX = 15_000;
 /** The position of the API key's low byte in a request frame. */
 export const API_KEY_AT = 5;
 
@@ -111,6 +114,7 @@ export class Faults {
   /** Null if a log that commits immediately stands in for the quorum. */
   #strikeQuorum: (() => void) | null = null;
   #wrongClock: Machine | null = null;
+  #hasThrottled = false;
   #isCalm = false;
   count = 0;
   /** The time at which the last delayed request arrives. */
@@ -191,6 +195,7 @@ export class Faults {
     this.#options.cluster.world.network.mendAll();
     this.#options.cluster.world.network.onAnswer = null;
     for (const node of this.#options.cluster.machines) node.disk.lacksDescriptors = null;
+    if (this.#hasThrottled) for (const node of this.#options.cluster.machines) node.throttleVolume(Infinity);
     for (const node of [...this.#down]) if (!node.isRunning) this.#bringBack(node);
   }
 
@@ -277,6 +282,7 @@ export class Faults {
         for (const way of cluster.ways(node.name, other)) network.holdConnections(...way, ms);
       },
       "hung fsyncs": () => this.#hang(node),
+      "weak volume": () => this.#throttle(node),
       mend: () => network.mendAll(),
     };
     const kind = this.#pick(kinds);
@@ -503,6 +509,14 @@ export class Faults {
     const ms = chance.below(HUNG_MS_MAX);
     this.hungUntilMs = Math.max(this.hungUntilMs, time.nowMs + ms);
     node.stallDisk(ms, Math.round(ms) % 2 === 0 ? "everything" : "syncs");
+  }
+
+  /** The light load of a run saturates such a volume. */
+  #throttle(node: Machine): void {
+    const { chance, cluster } = this.#options;
+    for (const each of cluster.machines) each.throttleVolume(each === node ? chance.one(WEAK_VOLUMES) : Infinity);
+    this.#after(chance.below(THROTTLED_MS_MAX), () => node.throttleVolume(Infinity));
+    this.#hasThrottled = true;
   }
 
   #cut(from: string, to: string): void {

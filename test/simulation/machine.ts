@@ -7,6 +7,8 @@ import type { Logger } from "../../engine/io/logger.ts";
 import { NetError } from "../../engine/io/net.ts";
 import type { Net, SocketHandler } from "../../engine/io/net.ts";
 import { PendingSyncs } from "../../engine/io/pending_syncs.ts";
+import { Volume } from "../../engine/io/volume/volume.ts";
+import type { VolumeWork } from "../../engine/io/volume/volume.ts";
 import { SimulatedClock } from "../support/simulated/time_simulated.ts";
 import { CLEAN_SHUTDOWN_FILE } from "../../engine/storage/directory/clean_shutdown.ts";
 import type { ClusterMember } from "../../engine/cluster/member/cluster_member.ts";
@@ -16,6 +18,7 @@ import type { Chance } from "../support/chance.ts";
 import { DATA_DIR, NOW } from "../support/log_harness.ts";
 import { InjectedErrors } from "./injected_errors.ts";
 import { NodeWatch } from "./node_watch.ts";
+import { ThrottledVolume } from "./throttled_volume.ts";
 import { SimulatedCodecs } from "./world.ts";
 import type { SeededRandom, World } from "./world.ts";
 import { checkErrors } from "../support/check_errors.ts";
@@ -72,6 +75,7 @@ export abstract class Machine {
   #exhaustedUntilMs = 0;
   #slowSyncMs = 0;
   #syncsEndMs = 0;
+  #throttled: ThrottledVolume | null = null;
 
   constructor(world: World, id: number, hosts: readonly string[], options: MachineOptions) {
     this.world = world;
@@ -139,6 +143,12 @@ export abstract class Machine {
     this.#slowSyncMs = ms;
   }
 
+  /** From now on the machine's disks share a volume of this bandwidth, and the first one's estimate sees their fsyncs. */
+  throttleVolume(bytesPerSecond: number): void {
+    this.#throttled ??= new ThrottledVolume(() => this.world.time.nowMs);
+    this.#throttled.limit(bytesPerSecond);
+  }
+
   /** The limit outlasts restarts. Infinity lifts it. */
   limitDisk(capacityBytes: number): void {
     this.disk.capacityBytes = capacityBytes;
@@ -175,7 +185,7 @@ export abstract class Machine {
   }
 
   protected newDisk(): SimulatedDisk {
-    return new SimulatedDisk({ whileSyncing: () => this.#syncing() });
+    return new SimulatedDisk({ whileSyncing: (work) => this.#syncing(work) });
   }
 
   protected begin(): Life {
@@ -189,6 +199,7 @@ export abstract class Machine {
       disk.whileWorking = () => this.#working();
     }
     const clock = (this.#clock = new SimulatedClock(this.world.time, NOW + this.#clockErrorMs));
+    this.disk.volume = new Volume(() => clock.monotonicMs());
     if (this.#options.hasSpareCores === true) {
       for (const disk of [this.disk, this.secondDisk])
         if (disk !== null) disk.whileScanning = () => this.#scanning(clock);
@@ -256,12 +267,23 @@ export abstract class Machine {
     return new Promise((resolve) => clock.after(roll === 0 ? 20 : roll / 100, resolve));
   }
 
-  #syncing(): Promise<void> | null {
+  #syncing(work: VolumeWork): Promise<void> | null {
     const usualMs = ((this.#options.syncMsMax ?? 0) * (1 + this.#device.below(100))) / 100;
     const { nowMs } = this.world.time;
     if (this.#slowSyncMs > 0) this.#syncsEndMs = Math.max(this.#syncsEndMs, nowMs) + this.#slowSyncMs;
-    const ms = Math.max(usualMs, this.#stalledUntilMs - nowMs, this.#syncsEndMs - nowMs);
+    const delayMs = Math.max(0, this.#stalledUntilMs - nowMs, this.#syncsEndMs - nowMs);
+    if (this.#throttled !== null) return this.#syncOn(this.#throttled, work, delayMs);
+    const ms = Math.max(usualMs, delayMs);
     return ms === 0 ? null : this.#diskCall("an fsync", ms);
+  }
+
+  async #syncOn(throttled: ThrottledVolume, work: VolumeWork, delayMs: number): Promise<void> {
+    const { volume } = this.disk;
+    const beganMs = volume.begin();
+    if (delayMs > 0) await this.#diskCall("an fsync", delayMs);
+    const nextWaitMs = throttled.begin(work);
+    for (let ms = nextWaitMs(); ms > 0; ms = nextWaitMs()) await this.#diskCall("an fsync", ms);
+    volume.end(beganMs, work);
   }
 
   #diskCall(kind: string, ms: number): Promise<void> {

@@ -56,6 +56,7 @@ const SEEDS_MIN: Readonly<Record<Probe, number>> = {
   "a leader learns of its successor from a follower": SHORT,
   // Only the liveness mode has packet loss, and its test requires this probe.
   "a link loses packets": Infinity,
+  "volumes are put on trial": FULL,
   "a sick quorum leader is challenged": FULL,
   "metadata change is split": SHORT,
   "committed metadata is applied in slices": SHORT,

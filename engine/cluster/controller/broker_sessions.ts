@@ -5,6 +5,7 @@ import type { ImpairedReplica } from "../../core/model/impairment.ts";
 import type { MonotonicMs, Offset } from "../../core/model/offsets.ts";
 import type { LogReport } from "../../core/model/log_report.ts";
 import type { SickBroker } from "../../core/model/sickness.ts";
+import type { VolumeReport } from "../../core/model/volume_report.ts";
 import type { LeaseRequest } from "../metadata/ack_leases.ts";
 
 export interface Heartbeat {
@@ -28,6 +29,8 @@ export interface Heartbeat {
   readonly suspects?: readonly SickBroker[];
   /** See OwnDelay. Null or absent: the broker does not tell. */
   readonly ownDelayMs?: number | null;
+  /** Absent, null: the broker does not tell. */
+  readonly volume?: VolumeReport | null;
   /** The broker's wall clock. Absent, null: this broker never reports it. */
   readonly wallMs?: number | null;
   /** Absent, null: its ack leases stay as they are. */

@@ -28,6 +28,7 @@ import type { ImpairedBroker } from "../../core/model/impairment.ts";
 import type { MonotonicMs, Offset } from "../../core/model/offsets.ts";
 import { symptomText } from "../../core/model/sickness.ts";
 import type { SickBroker } from "../../core/model/sickness.ts";
+import type { Throughput } from "../../core/model/volume_report.ts";
 import { planIsr } from "./alter_partition.ts";
 import type { IsrResponse, IsrProposal } from "./alter_partition.ts";
 import { BrokerSessions } from "./broker_sessions.ts";
@@ -99,6 +100,10 @@ export interface HeartbeatResponse {
   readonly handsOver: boolean;
   readonly time: ClusterTime;
   readonly sickBrokers: readonly SickBroker[];
+  /** The load that the broker should put on its volumes: see WeakVolumes. Absent, null: none. */
+  readonly trialTarget?: Throughput | null;
+  /** The brokers whose volumes are at their limit. Absent: none. */
+  readonly saturatedIds?: readonly number[];
   /** The topics whose ack leases the broker should return. Null: this controller knows no leases. */
   readonly recalledLeases: readonly Uuid[] | null;
 }
@@ -365,6 +370,8 @@ export class Controller {
     const isInformed = metadataOffset >= this.#inheritedOffset;
     this.#sick.report(broker(), isInformed ? (heartbeat.suspects ?? []) : []);
     if (heartbeat.ownDelayMs != null) this.#sick.reportDelay(brokerId, heartbeat.ownDelayMs, clock.monotonicMs());
+    if (heartbeat.volume != null && (this.#options.settings.sickness ?? "ignore") !== "ignore")
+      this.#sick.volumes.report(broker(), heartbeat.volume, clock.monotonicMs());
     this.#reviewSickness();
     switch (step) {
       case "stay":
@@ -391,6 +398,8 @@ export class Controller {
       handsOver: true,
       time: this.#clocks.clusterTime(metadata.latest.brokers),
       sickBrokers: this.sickBrokers,
+      trialTarget: this.#sick.volumes.trialTarget,
+      saturatedIds: this.#sick.volumes.saturatedIds,
       recalledLeases: this.#recalls.announce(brokerId),
     };
   }

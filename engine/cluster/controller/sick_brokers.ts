@@ -5,6 +5,7 @@ import type { BrokerImage } from "../metadata/image.ts";
 import { failureUnitsOf } from "../metadata/plans/failure_domains.ts";
 import { diagnose } from "./diagnosis.ts";
 import type { Accusation } from "./diagnosis.ts";
+import { WeakVolumes } from "./weak_volumes.ts";
 
 const PROBATION_MS_FIRST = 5_000;
 const PROBATION_MS_MAX = 600_000;
@@ -43,7 +44,7 @@ export interface Review {
  *
  * Accusations also end when nobody waits for the broker any more, or has another replica to compare it with. So its
  * own delay counts as one too, but only against a broker that its peers have already found sick: heavy writes alone
- * can make one broker's fsyncs slow.
+ * can make one broker's fsyncs slow. A weak volume is likewise accused once, and its verdict lasts while it cannot keep up.
  *
  * Invariant: the sick brokers are on a minority of the machines, or are a minority of the brokers and only a part of
  * one machine.
@@ -51,6 +52,7 @@ export interface Review {
  * Owner: one Controller. Concurrency: none; callers pass the time. Errors: none.
  */
 export class SickBrokers {
+  readonly volumes = new WeakVolumes();
   readonly #reports = new Map<number, { readonly brokerEpoch: number; readonly suspects: readonly SickBroker[] }>();
   /** By accuser: those that it has accused without a break since it was fenced. */
   readonly #voided = new Map<number, readonly number[]>();
@@ -98,11 +100,13 @@ export class SickBrokers {
 
   review(brokers: ReadonlyMap<number, BrokerImage>, nowMs: number): Review {
     if (brokers !== this.#registered) this.#followRegistrations(brokers);
-    if (this.#reports.size + this.#verdicts.size + this.#displaced.size === 0)
+    const isWeak = (id: number): boolean => this.#verdicts.get(id)?.symptom === Symptom.WEAK_VOLUME;
+    const weakIds = this.volumes.review({ brokers, isWeak, units: this.#units }, nowMs);
+    if (weakIds.length + this.#reports.size + this.#verdicts.size + this.#displaced.size === 0)
       return { sickened: [], recovered: [], unreachable: [] };
     const before = new Set(this.#verdicts.keys());
     for (const [id, { brokerEpoch }] of this.#verdicts) if (brokers.get(id)?.epoch !== brokerEpoch) this.#end(id);
-    const all = diagnose(this.#accusations(brokers), new Set(this.#verdicts.keys()));
+    const all = diagnose(this.#accusations(brokers, weakIds), new Set(this.#verdicts.keys()));
     // If it takes more than a minority to explain the reports, the whole cluster is in trouble.
     const isExplained = this.#isMinority(all.map(({ brokerId }) => brokerId));
     const findings = isExplained ? all : all.filter(({ brokerId }) => this.has(brokerId));
@@ -114,6 +118,7 @@ export class SickBrokers {
       if (isUnreachable && !verdict.hasBeenUnreachable) unreachable.push(brokerId);
     }
     for (const [id, verdict] of this.#verdicts) {
+      if (this.#isStillWeak(id, verdict)) verdict.accusedMs = nowMs;
       if (this.#isStillSlow(id, nowMs)) verdict.accusedMs = Math.max(verdict.accusedMs, this.#delays.get(id)!.atMs);
     }
     const longestQuietFirst = [...this.#verdicts].sort(([, one], [, other]) => one.accusedMs - other.accusedMs);
@@ -156,6 +161,10 @@ export class SickBrokers {
     }
   }
 
+  #isStillWeak(brokerId: number, { symptom }: Verdict): boolean {
+    return symptom === Symptom.WEAK_VOLUME && this.volumes.isStillWeak(brokerId);
+  }
+
   #isStillSlow(brokerId: number, nowMs: number): boolean {
     const delayOf = (id: number): number => {
       const report = this.#delays.get(id);
@@ -169,7 +178,8 @@ export class SickBrokers {
 
   #restoreDisplaced(brokers: ReadonlyMap<number, BrokerImage>, nowMs: number): void {
     for (const [id, verdict] of this.#displaced) {
-      const isValid = !this.has(id) && brokers.get(id)?.epoch === verdict.brokerEpoch && this.#isStillSlow(id, nowMs);
+      const isUnchanged = this.#isStillSlow(id, nowMs) || this.#isStillWeak(id, verdict);
+      const isValid = !this.has(id) && brokers.get(id)?.epoch === verdict.brokerEpoch && isUnchanged;
       if (isValid && !this.#isMinority([...this.#verdicts.keys(), id])) continue;
       this.#displaced.delete(id);
       if (isValid) this.#verdicts.set(id, { ...verdict, accusedMs: nowMs });
@@ -177,8 +187,10 @@ export class SickBrokers {
   }
 
   /** A broker that is out of service neither accuses nor is accused. */
-  #accusations(brokers: ReadonlyMap<number, BrokerImage>): Accusation[] {
-    const accusations: Accusation[] = [];
+  #accusations(brokers: ReadonlyMap<number, BrokerImage>, weakIds: readonly number[]): Accusation[] {
+    const accusations: Accusation[] = weakIds
+      .filter((id) => brokers.get(id)?.fenced === false)
+      .map((id) => ({ accuserId: id, brokerId: id, symptom: Symptom.WEAK_VOLUME }));
     for (const [accuserId, { brokerEpoch, suspects }] of this.#reports) {
       const accuser = brokers.get(accuserId);
       if (accuser?.epoch !== brokerEpoch || accuser.fenced) {

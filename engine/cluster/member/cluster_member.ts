@@ -22,6 +22,7 @@ import { pageOf } from "../../core/model/report_pages.ts";
 import type { Page } from "../../core/model/report_pages.ts";
 import { sicknessAdvice, symptomText } from "../../core/model/sickness.ts";
 import type { SickBroker } from "../../core/model/sickness.ts";
+import type { VolumeReport } from "../../core/model/volume_report.ts";
 import type { Suspicions } from "../raft/election/challenger.ts";
 import type { SickPeers } from "../replication/sick_peers/sick_peers.ts";
 import { LeaseHolder } from "../replication/lease_holder.ts";
@@ -31,6 +32,8 @@ import { Replication } from "../replication/replication.ts";
 import type { FollowedMetadata } from "../store/followed_metadata.ts";
 import { impairedReplicas } from "../store/impaired_replicas.ts";
 import { OwnDelay } from "../replication/sick_peers/own_delay.ts";
+import { VolumeGauge } from "../replication/sick_peers/volume_gauge.ts";
+import { VolumeTrial } from "../replication/sick_peers/volume_trial.ts";
 import { Peers } from "../store/peers.ts";
 import { ReplicaRoles } from "../store/replica_roles.ts";
 import type { ServedNode } from "../store/served_topics.ts";
@@ -90,7 +93,10 @@ const TIME_DELAY_MS_MAX = 10_000;
 
 /** The controller hears of a new impairment this soon, whatever the heartbeat interval is. */
 const IMPAIRMENT_CHECK_MS = 250;
-/** Partitions wait for reports that did not fit the last heartbeat, and handovers for the recall of an ack lease. */
+/**
+ * Partitions wait for reports that did not fit the last heartbeat, handovers for the recall of an ack lease, and
+ * producers for the verdict on a volume.
+ */
 const HURRIED_INTERVAL_MS = 500;
 
 /**
@@ -115,6 +121,8 @@ export class ClusterMember implements Suspicions {
   #isUnusable = () => false;
   /** The broker should self-fence, because its disk is full or stalled. */
   #shouldYield = () => false;
+  /** No disk is full or stalled. */
+  #hasRoom = (): boolean => false;
   #leases: LeaseHolder | null = null;
   #impairedReplicas = (): readonly ImpairedReplica[] => [];
   #leaderlessLogs = (): Page<LogReport> => pageOf([], 0);
@@ -122,6 +130,10 @@ export class ClusterMember implements Suspicions {
   #acceptedHeartbeats = 0;
   #sickPeers: SickPeers | null = null;
   #ownDelay: OwnDelay | null = null;
+  #volumes = new VolumeGauge([]);
+  #trials: readonly VolumeTrial[] = [];
+  /** The last heartbeat, or its response, had a part in finding a weak volume. */
+  #isVolumeInQuestion = false;
   #onSickness = (): void => {};
   /** As the controller's last response said. */
   #controllerHandsOver = true;
@@ -223,9 +235,15 @@ export class ClusterMember implements Suspicions {
     this.#isUnusable = () => isUnusable(directories.failedIds());
     this.#shouldYield = () =>
       !this.#controllerHandsOver && selfFencing.wantsFence(metadata.image, directory.impairment);
-    const syncs = directories.disks.map(({ pendingSyncs }) => pendingSyncs);
+    const disks = directories.places.map(({ disk }) => disk);
+    const syncs = disks.map(({ pendingSyncs }) => pendingSyncs);
     this.#ownDelay = new OwnDelay(syncs, IMPAIRMENT_CHECK_MS);
-    for (const disk of directories.disks) disk.onFault(() => void this.#beat());
+    this.#volumes = new VolumeGauge(disks);
+    this.#trials = directories.places.map(
+      (place) => new VolumeTrial({ place, clock, logger, random, lifetime: this.#lifetime }),
+    );
+    this.#hasRoom = () => directory.impairment === Impairment.NONE;
+    for (const disk of disks) disk.onFault(() => void this.#beat());
     void this.#beat();
     const { controller, connect } = this.#options;
     const { lagMsMax } = settings;
@@ -279,12 +297,22 @@ export class ClusterMember implements Suspicions {
     let known: Impairment = Impairment.NONE;
     this.#cancelChecks = this.#options.clock.every(IMPAIRMENT_CHECK_MS, () => {
       this.#ownDelay!.sample(this.#options.clock.monotonicMs());
+      this.#volumes.sample(this.#options.clock.monotonicMs());
       this.#sickPeers?.check();
       // A new controller knows no earlier report.
       const isUnheeded = this.#sickPeers?.reports.some(({ brokerId }) => !this.isSick(brokerId)) === true;
-      if (directory.impairment > known || (isUnheeded && this.#controllerHandsOver)) void this.#beat();
+      const isVolumeNews = !this.#isVolumeInQuestion && !this.#isBeating && isEventful(this.#volumeReport());
+      if (directory.impairment > known || ((isUnheeded || isVolumeNews) && this.#controllerHandsOver))
+        void this.#beat();
       known = directory.impairment;
     });
+  }
+
+  /** Null: sick brokers are not avoided. */
+  #volumeReport(): VolumeReport | null {
+    if (this.#sickPeers === null) return null;
+    const { trailingIds, weakIds } = this.#sickPeers;
+    return { ...this.#volumes.state, trailingIds, weakIds };
   }
 
   #sicknessChanged(): void {
@@ -398,6 +426,8 @@ export class ClusterMember implements Suspicions {
       this.#leases?.suspend(yields || this.#wantsShutdown);
       // The controller moves all partitions when it is asked to, so followers must have caught up before.
       const isDrained = this.#leases?.isDrained ?? true;
+      const volume = this.#volumeReport();
+      this.#isVolumeInQuestion = isEventful(volume);
       const response = await controller.heartbeat({
         brokerId: nodeId,
         brokerEpoch: this.#epoch,
@@ -411,13 +441,19 @@ export class ClusterMember implements Suspicions {
         leaderlessPages: leaderless.pageCount,
         suspects: this.#sickPeers?.reports ?? [],
         ownDelayMs: this.#ownDelay?.ms ?? null,
+        volume,
         wallMs: this.#expiry!.ownMs(),
       });
       this.#acceptedHeartbeats++;
       this.#leases?.hear(response.recalledLeases);
       const isPaging = response.handsOver && impaired.pageCount + leaderless.pageCount > 2;
-      isHurried = isPaging || this.#leases?.mayBeRecalled === true;
+      const mayLoad = volume?.isSaturated === false && this.#hasRoom();
+      const trialTarget = mayLoad ? (response.trialTarget ?? null) : null;
+      for (const trial of this.#trials) trial.follow(trialTarget);
+      this.#isVolumeInQuestion ||= trialTarget !== null;
+      isHurried = isPaging || this.#leases?.mayBeRecalled === true || (this.#isVolumeInQuestion && response.handsOver);
       this.#controllerHandsOver = response.handsOver;
+      this.#sickPeers?.takeSaturated(response.saturatedIds ?? []);
       this.#sickPeers?.takeVerdicts(response.sickBrokers);
       this.#lacksClusterTime = response.handsOver && response.time.kind !== "between";
       this.#heardMs = clock.monotonicMs();
@@ -442,6 +478,10 @@ export class ClusterMember implements Suspicions {
       this.#cancelBeat = this.#lifetime.after(waitMs, () => void this.#beat());
     }
   }
+}
+
+function isEventful(report: VolumeReport | null): boolean {
+  return report !== null && (report.isSaturated || report.trailingIds.length > 0);
 }
 
 function isRetriable(error: unknown): boolean {

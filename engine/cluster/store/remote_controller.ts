@@ -207,6 +207,7 @@ export class RemoteController {
       leaderlessPages: heartbeat.leaderlessPages ?? 1,
       suspects: heartbeat.suspects ?? [],
       ownDelayMs: heartbeat.ownDelayMs ?? -1,
+      volume: heartbeat.volume ?? null,
       wallMs: heartbeat.wallMs ?? -1,
       leaseVersion: heartbeat.leases?.version ?? -1,
       leasedTopics: heartbeat.leases?.topicIds ?? [],

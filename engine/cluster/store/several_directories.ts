@@ -30,8 +30,8 @@ export interface BrokerDirectories {
   readonly placeOf: PlaceOf;
   /** The ids of the directories that accept no more writes. */
   readonly failedIds: () => readonly Uuid[];
-  /** The disks whose faults `failedIds` reports. */
-  readonly disks: readonly Disk[];
+  /** `failedIds` reports the faults of their disks. */
+  readonly places: readonly DirectoryPlace[];
 }
 
 export interface NodeIdentity {

@@ -133,7 +133,7 @@ export async function openMember(
     const directories: BrokerDirectories = {
       ...identifyDirectories(directory, others, identity, [], options),
       failedIds: () => directory.failedIds(),
-      disks: places.map((place) => place.disk),
+      places,
     };
     const previousEpoch = Math.max(directory.previousBrokerEpoch, killedEpoch);
     const forgottenEpoch = highestLeaderEpoch(isMetadataNew ? members : []);

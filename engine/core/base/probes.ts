@@ -45,6 +45,7 @@ export type Probe =
   | "a peer is silent"
   | "a leader learns of its successor from a follower"
   | "a link loses packets"
+  | "volumes are put on trial"
   | "acks=1 waits for a lease or the commit"
   | "a handover waits for an ack lease"
   | "a sick quorum leader is challenged"

@@ -1,5 +1,5 @@
 /** Why a broker counts as sick. A higher number says more about the cause. The numbers travel in broker heartbeats. */
-export const Symptom = { DELAYS_ACKS: 1, ERRATIC: 2, SILENT: 3, SLOW_DISK: 4 } as const;
+export const Symptom = { DELAYS_ACKS: 1, ERRATIC: 2, SILENT: 3, SLOW_DISK: 4, WEAK_VOLUME: 5 } as const;
 
 /** A broker's report about a peer or itself, or the controller's verdict. */
 export interface SickBroker {
@@ -16,9 +16,16 @@ const SYMPTOMS: ReadonlyMap<number, { readonly label: string; readonly text: str
   ],
   [Symptom.SILENT, { label: "silent", text: "it does not respond to other brokers" }],
   [Symptom.SLOW_DISK, { label: "slow_disk", text: "its fsyncs take much longer than those of its followers" }],
+  [
+    Symptom.WEAK_VOLUME,
+    { label: "weak_volume", text: "its volume is at its limit, and those of most brokers can write much more" },
+  ],
 ]);
 
 export function sicknessAdvice(symptom: number): string {
+  if (symptom === Symptom.WEAK_VOLUME) {
+    return "raise the volume's throughput or IOPS, or stop what else uses it; the broker returns by itself once it keeps pace";
+  }
   return symptom === Symptom.SILENT
     ? "check its CPU, network, advertised name and certificate; until it is fenced, its peers' /health has any error"
     : "check its disk, CPU and network; it returns by itself once it keeps pace";

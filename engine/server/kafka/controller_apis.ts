@@ -167,6 +167,7 @@ async function heartbeat(role: ControllerRole, request: ValueOf<typeof brokerHea
       leaderlessPages: request.leaderlessPages,
       suspects: request.suspects,
       ownDelayMs: request.ownDelayMs < 0 ? null : request.ownDelayMs,
+      volume: request.volume,
       leases: request.leaseVersion < 0 ? null : { version: request.leaseVersion, topicIds: request.leasedTopics },
       wallMs: request.wallMs < 0 ? null : request.wallMs,
     });

@@ -44,6 +44,7 @@ import {
   REMOTE_OWNER_FILE,
   RESERVE_FILE,
   SECURED_FILE,
+  TRIAL_FILE,
   parsePartitionDirectory,
 } from "../../storage/log/directory_names.ts";
 import { META_PROPERTIES_FILE, parseMetaProperties } from "../../storage/directory/meta_properties.ts";
@@ -404,6 +405,7 @@ const ROOT_FILES: ReadonlySet<string> = new Set([
   REMOTE_OWNER_FILE,
   RESERVE_FILE,
   SECURED_FILE,
+  TRIAL_FILE,
   PURGED_FILE,
   FRONTS_FILE,
   CLOCK_NOTE_FILE,

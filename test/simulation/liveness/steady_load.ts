@@ -7,9 +7,12 @@ import type { World } from "../world.ts";
 const PRODUCE = { request: produceRequest, response: produceResponse } as const;
 const PRODUCE_BY_NAME = 12;
 const PAUSE_MS = 50;
+/** Too large for zeros to be written ahead, whose amount would not shrink with a simulated volume. */
+const LARGE_RECORD_BYTES = 34_000;
 
 export interface Write {
   readonly partition: number;
+  /** Without its padding. */
   readonly value: string;
   readonly sentMs: number;
   /** Infinity until it is acknowledged. */
@@ -18,6 +21,8 @@ export interface Write {
 
 export class SteadyLoad {
   acks = -1;
+  /** The load that the producers offer together, in large records. Null: small records, with a pause after each. */
+  bytesPerSecond: number | null = null;
   readonly writes: Write[] = [];
   /** The next record of each partition has at least this size. */
   readonly #nextBytes = new Map<number, number>();
@@ -49,21 +54,25 @@ export class SteadyLoad {
     const { time } = this.#world;
     await caller.pause((PAUSE_MS * partition) / this.#partitions);
     while (!this.#isStopped) {
-      const value = String(this.writes.length).padEnd(this.#nextBytes.get(partition) ?? 0);
+      const value = String(this.writes.length);
+      const { bytesPerSecond } = this;
+      const padded = value.padEnd(this.#nextBytes.get(partition) ?? (bytesPerSecond === null ? 0 : LARGE_RECORD_BYTES));
       this.#nextBytes.delete(partition);
       const write: Write = { partition, value, sentMs: time.nowMs, waitedMs: Infinity };
       this.writes.push(write);
-      while (!(await this.#send(caller, write))) {
+      while (!(await this.#send(caller, partition, padded))) {
         caller.lookElsewhere(this.#topic, partition);
         await caller.pause();
       }
       write.waitedMs = time.nowMs - write.sentMs;
-      await caller.pause(PAUSE_MS);
+      if (bytesPerSecond === null) await caller.pause(PAUSE_MS);
+      else
+        await caller.pause(Math.max(0, (1_000 * this.#partitions * padded.length) / bytesPerSecond - write.waitedMs));
     }
     caller.close();
   }
 
-  async #send(caller: Caller, { partition: index, value }: Write): Promise<boolean> {
+  async #send(caller: Caller, index: number, value: string): Promise<boolean> {
     const topicData = [{ name: this.#topic, partitionData: [{ index, records: [makeBatch([value])] }] }];
     try {
       const leader = await caller.leaderOf(this.#topic, index);

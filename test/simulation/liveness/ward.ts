@@ -116,7 +116,8 @@ export class Ward {
   lostValues(): string[] {
     this.world.wait(this.load.stop(), WAIT_MS_MAX);
     return this.partitions.flatMap(({ leader }, index) => {
-      const stored = new Set(readValues(this.node(leader).store!.partitions.find(TOPIC, index)!.log));
+      const { log } = this.node(leader).store!.partitions.find(TOPIC, index)!;
+      const stored = new Set(readValues(log).map((value) => value.trimEnd()));
       const written = this.load.writes.filter(({ partition }) => partition === index);
       return written.map(({ value }) => value).filter((value) => !stored.has(value));
     });

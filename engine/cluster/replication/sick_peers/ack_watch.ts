@@ -39,6 +39,9 @@ const SAMPLES_MAX = 256;
 const SAMPLE_AGE_MS_MAX = 10_000;
 /** A follower may learn of a new epoch late, and Apache Kafka's then backs off for a second. */
 const FIRST_FETCH_MS = 2_000;
+/** A replica trails if it lacks a record that a majority has had for this long. It then counts as trailing for a while. */
+const TRAILING_MS = 50;
+const TRAILED_MS = 1_000;
 const NO_DEBT: Debt = { appendedMs: null, overdueMs: null };
 
 /**
@@ -57,6 +60,8 @@ export class AckWatch {
   readonly #options: AckWatchOptions;
   readonly #paces = new Map<number, Pace>();
   readonly #samples = new Map<Partition, Sample>();
+  /** By broker: when it was last seen to trail. */
+  readonly #trailedMs = new Map<number, number>();
   /** Null while no tick is planned. */
   #tickDueMs: number | null = null;
   #resumedMs = -Infinity;
@@ -73,6 +78,11 @@ export class AckWatch {
     let pace = this.#paces.get(brokerId);
     if (pace === undefined) this.#paces.set(brokerId, (pace = new Pace()));
     return pace;
+  }
+
+  /** The brokers that are behind the majority, whether they stall or not. This alone is no sickness. */
+  trailingIds(nowMs: number): number[] {
+    return [...this.#trailedMs].filter(([, atMs]) => nowMs - atMs < TRAILED_MS).map(([id]) => id);
   }
 
   /** Called for every append that waits for its ack. */
@@ -133,6 +143,7 @@ export class AckWatch {
     const debtors = lacking.filter((id) => leadership.isDueToKeepPace(id, ends));
     for (const id of debtors) {
       const graceMs = leadership.hasFetched(id) ? 0 : FIRST_FETCH_MS;
+      if (nowMs - (sample.majorityMs ?? nowMs) >= TRAILING_MS) this.#trailedMs.set(id, nowMs);
       const dueMs = sample.awaitsFollowers || id === this.#options.nodeId ? sample.majorityMs : null;
       const overdueMs = dueMs === null ? null : Math.max(dueMs + graceMs, this.#resumedMs);
       const debt = debts.get(id) ?? NO_DEBT;

@@ -41,6 +41,12 @@ const FETCH_OVERDUE_MS = 200;
 const LATE_QUIET_MS = 250;
 /** After a cut, some of a broker's connections resume seconds later than its heartbeats. */
 const RETURN_MS = 5_000;
+/**
+ * Records may wait in the queue of a saturated volume for as long as a disk takes to count as stalled. The volume
+ * counts as saturated for a while after a report.
+ */
+const QUEUE_MS = 5_000;
+const SATURATED_MS = 10_000;
 
 /**
  * SickPeers: what one broker knows about sick brokers, from its own observations and the controller's verdicts.
@@ -49,6 +55,7 @@ const RETURN_MS = 5_000;
  *             lasting --+--> reports -> controller -> verdicts: probation, and leadership moves
  *   LinkExam: erratic --+
  *   Pinger:   silent ---'
+ *   AckWatch: trailing -> controller (WeakVolumes) -> verdict: as if it were late
  *
  * Owner: Replication. Errors: none.
  */
@@ -65,6 +72,7 @@ export class SickPeers implements ReplicaWatch {
   readonly #demoted = new Set<number>();
   /** For processes that were fenced: until when they count as away. */
   readonly #awayUntilMs = new Map<number, number>();
+  #saturatedUntilMs: ReadonlyMap<number, number> = new Map();
   #avoided: ReadonlyMap<number, Avoidance> = new Map();
   /** Partitions with a new append while a broker is avoided. Idle ones keep their ISRs. */
   readonly #busy = new Set<Partition>();
@@ -91,6 +99,14 @@ export class SickPeers implements ReplicaWatch {
     return this.#verdicts;
   }
 
+  get trailingIds(): readonly number[] {
+    return this.#acks.trailingIds(this.#options.clock.monotonicMs());
+  }
+
+  get weakIds(): readonly number[] {
+    return this.#verdicts.filter(({ symptom }) => symptom === Symptom.WEAK_VOLUME).map(({ brokerId }) => brokerId);
+  }
+
   /** The broker was fenced while it ran, and has not been back for long. */
   isAway(brokerId: number): boolean {
     return this.#options.clock.monotonicMs() < (this.#awayUntilMs.get(brokerId) ?? -Infinity);
@@ -110,6 +126,13 @@ export class SickPeers implements ReplicaWatch {
     this.#demoted.clear();
     this.#update();
     if (isNews) this.#options.onChange();
+  }
+
+  /** Whether such a broker is sick, or the cluster overloaded, is for the controller to find out. */
+  takeSaturated(brokerIds: readonly number[]): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    const earlier = [...this.#saturatedUntilMs].filter(([, untilMs]) => nowMs < untilMs);
+    this.#saturatedUntilMs = new Map([...earlier, ...brokerIds.map((id) => [id, nowMs + SATURATED_MS] as const)]);
   }
 
   /** The metadata has the hand-over before a heartbeat brings the verdict, and the broker must not rejoin meanwhile. */
@@ -209,8 +232,9 @@ export class SickPeers implements ReplicaWatch {
   }
 
   #allowanceMs(brokerId: number): number {
-    const { nodeId, settings } = this.#options;
-    const loadMs = this.#load.allowanceMs;
+    const { clock, nodeId, settings } = this.#options;
+    const isSaturated = clock.monotonicMs() < (this.#saturatedUntilMs.get(brokerId) ?? -Infinity);
+    const loadMs = this.#load.allowanceMs + (isSaturated && !this.#isOnProbation(brokerId) ? QUEUE_MS : 0);
     if (brokerId === nodeId) return loadMs;
     return (
       loadMs +
@@ -233,6 +257,8 @@ export class SickPeers implements ReplicaWatch {
     const nowMs = clock.monotonicMs();
     const avoided = new Map<number, Avoidance>(this.#verdicts.map(({ brokerId }) => [brokerId, Avoidance.PROBATION]));
     for (const id of this.#demoted) avoided.set(id, Avoidance.PROBATION);
+    // A weak volume makes steady progress, so no stall would take it out of the ISRs.
+    for (const id of this.weakIds) avoided.set(id, Avoidance.LATE);
     const symptoms = new Map<number, number>();
     for (const [id, pace] of this.#acks.paces) {
       const lateness = pace.lateness(nowMs);

@@ -1,5 +1,11 @@
 /** 10 MB/s allow a stall of 250 ms. */
 const BYTES_PER_ALLOWED_MS = 40_000;
+/**
+ * A saturated volume commits in rounds of up to this length, and stores nothing in between. A round has the records
+ * of several leaders, and the volume may be small, so this part of the allowance grows faster.
+ */
+const ROUND_MS_MAX = 500;
+const ROUND_FACTOR = 4;
 /** From 40 MB/s on, the stalls of a healthy machine cannot be told from sickness. */
 const JUDGED_MS_MAX = 1_000;
 const HELD_MS_MAX = 4_000;
@@ -16,7 +22,8 @@ export class WriteLoad {
 
   /** How long a stall the recent load explains. */
   get allowanceMs(): number {
-    return this.#loadMs < JUDGED_MS_MAX ? this.#loadMs : Infinity;
+    const loadMs = this.#loadMs;
+    return loadMs < JUDGED_MS_MAX ? Math.max(loadMs, Math.min(ROUND_MS_MAX, ROUND_FACTOR * loadMs)) : Infinity;
   }
 
   get #loadMs(): number {

@@ -5,11 +5,11 @@
  * Controller listeners only.
  *
  * `impairedReplicas`, `handsOver` (cluster/controller/hand_over.ts), `leaderlessLogs` (log_reports.ts), the times
- * (clock_reports.ts), `suspects`, `ownDelayMs`, `sickBrokers` (sick_brokers.ts) and the leases (lease_recalls.ts) are
- * Millrace's. Apache Kafka skips tags that it does not know.
+ * (clock_reports.ts), `suspects`, `ownDelayMs`, `sickBrokers` (sick_brokers.ts), the leases (lease_recalls.ts),
+ * `volume`, `trialTarget` and `saturatedIds` (weak_volumes.ts) are Millrace's. Apache Kafka skips tags that it does not know.
  */
 import { OWN_TAGS_FROM } from "../own_tags.ts";
-import { array, bool, int16, int32, int64, int8, message, nullableArray, uuid } from "../schema.ts";
+import { array, bool, float64, int16, int32, int64, int8, message, nullableArray, nullableStruct, uuid } from "../schema.ts";
 
 export const brokerHeartbeatRequest = message({
   name: "BrokerHeartbeatRequest",
@@ -49,6 +49,10 @@ export const brokerHeartbeatRequest = message({
     leaderlessPages: int32({ default: 1, tag: OWN_TAGS_FROM + 6 }),
     leaseVersion: int64({ default: -1, tag: OWN_TAGS_FROM + 7 }),
     leasedTopics: array(uuid(), { tag: OWN_TAGS_FROM + 8 }),
+    volume: nullableStruct(
+      { isSaturated: bool(), overdueShare: float64(), bytesPerMs: float64(), requestsPerMs: float64(), trailingIds: array(int32()), weakIds: array(int32()) },
+      { default: null, tag: OWN_TAGS_FROM + 9 },
+    ),
   }),
 });
 
@@ -69,5 +73,7 @@ export const brokerHeartbeatResponse = message({
     latestMs: int64({ default: -1, tag: OWN_TAGS_FROM + 2 }),
     sickBrokers: array({ brokerId: int32(), symptom: int8() }, { tag: OWN_TAGS_FROM + 3 }),
     recalledLeases: nullableArray(uuid(), { default: null, tag: OWN_TAGS_FROM + 4 }),
+    trialTarget: nullableStruct({ bytesPerMs: float64(), requestsPerMs: float64() }, { default: null, tag: OWN_TAGS_FROM + 5 }),
+    saturatedIds: array(int32(), { tag: OWN_TAGS_FROM + 6 }),
   }),
 });

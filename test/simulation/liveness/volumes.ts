@@ -1,0 +1,24 @@
+/** Volumes in bytes a second, and loads for them. All are a fiftieth of the real ones, since disks keep every byte. */
+import { WriteLoad } from "../../../engine/cluster/replication/sick_peers/write_load.ts";
+import type { Ward } from "./ward.ts";
+
+const SCALE = 50;
+
+export const GP3 = (125 * 2 ** 20) / SCALE;
+export const WEAK = (30 * 2 ** 20) / SCALE;
+export const HEAVY_LOAD = 100e6 / SCALE;
+
+/** Leaders allow the stalls that they would allow under the real load. */
+export function scaledStalls(): Disposable {
+  const before = Object.getOwnPropertyDescriptor(WriteLoad.prototype, "add")!;
+  const add = before.value as WriteLoad["add"];
+  WriteLoad.prototype.add = function (this: WriteLoad, bytes: number): void {
+    add.call(this, SCALE * bytes);
+  };
+  return { [Symbol.dispose]: () => void Object.defineProperty(WriteLoad.prototype, "add", before) };
+}
+
+export function loadVolumes(ward: Ward, bytesPerSecond: readonly number[], load: number): void {
+  for (const [index, rate] of bytesPerSecond.entries()) ward.node(index + 1).throttleVolume(rate);
+  ward.load.bytesPerSecond = load;
+}
