@@ -94,7 +94,7 @@ const LATE_MS_MAX = 8_000;
 const WRONG_CLOCK_MS = 21 * 86_400_000;
 const HUNG_MS_MAX = 15_000;
 /** In bytes a second. */
-const WEAK_VOLUMES = [200_000, 500_000, 1_500_000];
+const WEAK_VOLUMES = [50_000, 150_000, 500_000];
 const THROTTLED_MS_MAX = 15_000;
 /** The position of the API key's low byte in a request frame. */
 export const API_KEY_AT = 5;

@@ -56,7 +56,8 @@ const SEEDS_MIN: Readonly<Record<Probe, number>> = {
   "a leader learns of its successor from a follower": SHORT,
   // Only the liveness mode has packet loss, and its test requires this probe.
   "a link loses packets": Infinity,
-  "volumes are put on trial": FULL,
+  // Few runs keep a volume saturated for long enough. liveness/weak_volumes.test.ts depends on trials.
+  "volumes are put on trial": Infinity,
   "a sick quorum leader is challenged": FULL,
   "metadata change is split": SHORT,
   "committed metadata is applied in slices": SHORT,

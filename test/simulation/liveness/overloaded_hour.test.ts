@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { HEAVY_LOAD, WEAK, loadVolumes, scaledStalls } from "./volumes.ts";
+import { HEAVY_LOAD, SCALED, WEAK, loadVolumes, scaledStalls } from "./volumes.ts";
 import { Ward } from "./ward.ts";
 
 test.each([
@@ -10,6 +10,7 @@ test.each([
   (_, volumes) => {
     using _stalls = scaledStalls();
     const ward = new Ward({
+      ...SCALED,
       seed: 1,
       properties: { "log.retention.check.interval.ms": "10000", "log.segment.delete.delay.ms": "1000" },
       topicConfigs: { "retention.bytes": "4000000", "segment.bytes": "2000000" },

@@ -8,6 +8,11 @@ export const GP3 = (125 * 2 ** 20) / SCALE;
 export const WEAK = (30 * 2 ** 20) / SCALE;
 export const HEAVY_LOAD = 100e6 / SCALE;
 
+/** The journal catches the segments up in pieces, which must take no longer than on a real volume. */
+export const SCALED = {
+  tuning: { journal: { pieceBytes: 2 ** 15, heldBytesMax: 2 ** 19, fileBytes: 2 ** 21, fileBytesMax: 2 ** 23 } },
+};
+
 /** Leaders allow the stalls that they would allow under the real load. */
 export function scaledStalls(): Disposable {
   const before = Object.getOwnPropertyDescriptor(WriteLoad.prototype, "add")!;

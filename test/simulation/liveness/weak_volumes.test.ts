@@ -2,13 +2,13 @@
 import { expect, test } from "bun:test";
 import { Symptom } from "../../../engine/core/model/sickness.ts";
 import { NodeMetrics } from "../../../engine/server/metrics/node_metrics.ts";
-import { GP3, HEAVY_LOAD, WEAK, loadVolumes, scaledStalls } from "./volumes.ts";
+import { GP3, HEAVY_LOAD, SCALED, WEAK, loadVolumes, scaledStalls } from "./volumes.ts";
 import { Ward } from "./ward.ts";
 
 const MODERATE_LOAD = 1.1 * WEAK;
 
 function started(load: number, isOnController = false) {
-  const ward = new Ward({ seed: 1 });
+  const ward = new Ward({ ...SCALED, seed: 1 });
   const victim = ward.cluster.nodes.find((node) => (node === ward.cluster.active) === isOnController)!;
   loadVolumes(ward, [GP3, GP3, GP3], load);
   ward.advance(3_000);
@@ -35,7 +35,9 @@ test.each([
     ward.advance(10_000);
     expect(isOut()).toBe(true);
     const changeCount = ward.changes.length;
-    expect(writesIn(16_000) / 4).toBeGreaterThan(0.95 * healthyCount);
+    // The median, because the healthy volumes now and then write zeros or checkpoints that are not scaled down.
+    const counts = Array.from({ length: 3 }, () => writesIn(4_000)).toSorted((one, other) => one - other);
+    expect(counts[1]!).toBeGreaterThan(0.95 * healthyCount);
     expect(ward.changes.slice(changeCount)).toEqual([]);
     expect(ward.cluster.active!.controller!.role.active!.sickBrokers).toEqual([
       { brokerId: victim.id, symptom: Symptom.WEAK_VOLUME },
@@ -73,7 +75,7 @@ test.each([
   "an overload removes nobody: %s",
   (_, volumes, ms) => {
     using _stalls = scaledStalls();
-    const ward = new Ward({ seed: 1 });
+    const ward = new Ward({ ...SCALED, seed: 1 });
     loadVolumes(ward, volumes, HEAVY_LOAD);
     ward.advance(ms);
     expect(ward.changes).toEqual([]);
@@ -84,7 +86,7 @@ test.each([
 
 test("a broker that reports nothing is no evidence against a weak volume", () => {
   using _stalls = scaledStalls();
-  const ward = new Ward({ seed: 1, isApart: true });
+  const ward = new Ward({ ...SCALED, seed: 1, isApart: true });
   const silent = ward.node(2);
   ward.cluster.reconfigure(silent, { "sick.broker.avoidance.enable": "false" });
   ward.world.wait(silent.stop().then(() => silent.start()));
