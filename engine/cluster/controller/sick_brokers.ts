@@ -44,7 +44,7 @@ export interface Review {
  *
  * Accusations also end when nobody waits for the broker any more, or has another replica to compare it with. So its
  * own delay counts as one too, but only against a broker that its peers have already found sick: heavy writes alone
- * can make one broker's fsyncs slow. A weak volume is likewise accused once, and its verdict lasts while it cannot keep up.
+ * can make one broker's fsyncs slow. The verdict on a weak volume likewise lasts while it cannot keep up.
  *
  * Invariant: the sick brokers are on a minority of the machines, or are a minority of the brokers and only a part of
  * one machine.

@@ -33,7 +33,7 @@ import type { FollowedMetadata } from "../store/followed_metadata.ts";
 import { impairedReplicas } from "../store/impaired_replicas.ts";
 import { OwnDelay } from "../replication/sick_peers/own_delay.ts";
 import { VolumeGauge } from "../replication/sick_peers/volume_gauge.ts";
-import { VolumeTrial } from "../replication/sick_peers/volume_trial.ts";
+import { VolumeTrial } from "../../storage/directory/volume_trial.ts";
 import { Peers } from "../store/peers.ts";
 import { ReplicaRoles } from "../store/replica_roles.ts";
 import type { ServedNode } from "../store/served_topics.ts";

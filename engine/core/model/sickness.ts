@@ -24,7 +24,7 @@ const SYMPTOMS: ReadonlyMap<number, { readonly label: string; readonly text: str
 
 export function sicknessAdvice(symptom: number): string {
   if (symptom === Symptom.WEAK_VOLUME) {
-    return "raise the volume's throughput or IOPS, or stop what else uses it; the broker returns by itself once it keeps pace";
+    return "raise the volume's throughput or IOPS, or stop what else uses it; the broker then returns by itself";
   }
   return symptom === Symptom.SILENT
     ? "check its CPU, network, advertised name and certificate; until it is fenced, its peers' /health has any error"

@@ -123,7 +123,7 @@ export const KEY_INDEX_FILE = "millrace.keys";
 /** See embed/database/space/reserve.ts. Kafka ignores a file of this name. */
 export const RESERVE_FILE = "millrace.reserve";
 
-/** See cluster/replication/sick_peers/volume_trial.ts. A crash can leave it behind, empty. Kafka ignores it. */
+/** See storage/directory/volume_trial.ts. A crash can leave it behind, empty. Kafka ignores it. */
 export const TRIAL_FILE = "millrace.trial";
 
 /** See cluster/tier/ownership/owner_file.ts. Kafka ignores a file of this name. */

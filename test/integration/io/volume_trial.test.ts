@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { VolumeTrial } from "../../../engine/cluster/replication/sick_peers/volume_trial.ts";
+import { VolumeTrial } from "../../../engine/storage/directory/volume_trial.ts";
 import { Lifetime } from "../../../engine/io/async/lifetime.ts";
 import { SystemClock, pause } from "../../../engine/io/clock.ts";
 import { SILENT_LOGGER } from "../../../engine/io/logger.ts";

@@ -39,7 +39,7 @@ const SAMPLES_MAX = 256;
 const SAMPLE_AGE_MS_MAX = 10_000;
 /** A follower may learn of a new epoch late, and Apache Kafka's then backs off for a second. */
 const FIRST_FETCH_MS = 2_000;
-/** A replica trails if it lacks a record that a majority has had for this long. It then counts as trailing for a while. */
+/** A replica trails if it lacks a record that a majority has had for this long. That is reported for a while. */
 const TRAILING_MS = 50;
 const TRAILED_MS = 1_000;
 const NO_DEBT: Debt = { appendedMs: null, overdueMs: null };

@@ -1,14 +1,13 @@
-import { alignedBytes } from "../../../../native/builtins.ts";
-import { DiskFault } from "../../../core/model/errors.ts";
-import { TRIAL_MS_MAX } from "../../../core/model/volume_report.ts";
-import type { Throughput } from "../../../core/model/volume_report.ts";
-import type { Lifetime } from "../../../io/async/lifetime.ts";
-import type { Clock } from "../../../io/clock.ts";
-import type { DiskFile } from "../../../io/disk.ts";
-import type { Logger } from "../../../io/logger.ts";
-import type { Random } from "../../../io/random.ts";
-import { TRIAL_FILE } from "../../../storage/log/directory_names.ts";
-import type { DirectoryPlace } from "../../store/several_directories.ts";
+import { alignedBytes } from "../../../native/builtins.ts";
+import { DiskFault } from "../../core/model/errors.ts";
+import { TRIAL_MS_MAX } from "../../core/model/volume_report.ts";
+import type { Throughput } from "../../core/model/volume_report.ts";
+import type { Lifetime } from "../../io/async/lifetime.ts";
+import type { Clock } from "../../io/clock.ts";
+import type { Disk, DiskFile } from "../../io/disk.ts";
+import type { Logger } from "../../io/logger.ts";
+import type { Random } from "../../io/random.ts";
+import { TRIAL_FILE } from "../log/directory_names.ts";
 
 const PAGE_BYTES = 4096;
 /** Network volumes count a larger write as several requests. */
@@ -19,7 +18,7 @@ const WRITE_MS_MAX = 8;
 const PAUSE_MS = 10;
 
 export interface VolumeTrialOptions {
-  readonly place: DirectoryPlace;
+  readonly place: { readonly dir: string; readonly disk: Disk };
   readonly clock: Clock;
   readonly lifetime: Lifetime;
   readonly logger: Logger;
