@@ -219,6 +219,10 @@ export class Follower implements FollowedPartition {
    */
   #beforeNextFetch(settled: Promise<void>, { highWatermark, logStartOffset }: Delivery): Promise<void> | null {
     const counts = !this.isBehind;
+    // A volume that cannot keep up would collect gigabytes of dirty pages, and its fsyncs would take minutes.
+    if (!counts && this.#partition.log.disk.volume.estimate.queuedWindows > 0) {
+      return settled.then(() => this.#throttle(), ignore);
+    }
     if (!counts) {
       settled.catch(ignore); // the disk has latched, and the next append says so
       const isAhead = this.#msAhead > 0;

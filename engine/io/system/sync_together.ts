@@ -5,6 +5,7 @@ import type { BegunSync, FileContext, NodeDiskFile } from "./disk_node_file.ts";
 
 /** See Disk.syncTogether. Files that are not open, and all where no sync thread is free, are fsynced one by one. */
 export function syncTogether(context: FileContext, files: readonly NodeDiskFile[]): Promise<void> {
+  if (files.length === 0) return Promise.resolve();
   const threads = context.latch.fault === null ? context.native.ioThreads() : null;
   if (threads?.hasSyncThread() !== true) return allOf(files.map((file) => file.sync()));
   const { latch, pace, pendingSyncs, volume } = context;

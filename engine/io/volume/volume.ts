@@ -54,6 +54,8 @@ type OpenWindow = { -readonly [Key in Exclude<keyof VolumeWindow, "endMs" | "len
  * uses the device shows as a lower limit. It has no timer: an interval ends with the first call after it.
  */
 export class Volume {
+  /** The sums over all fsyncs that have ended. */
+  readonly done = { bytes: 0, requests: 0 };
   readonly #nowMs: () => number;
   #estimate = UNKNOWN_VOLUME;
   #window = emptyWindow();
@@ -92,6 +94,8 @@ export class Volume {
     this.#endedMs = nowMs;
     // An fsync with nothing to write may not reach the device.
     if (bytes === 0) return;
+    this.done.bytes += bytes;
+    this.done.requests += requests;
     window.bytes += bytes;
     window.requests += requests;
     const overdueMs = tookMs - dueMsOf(work, this.#estimate);

@@ -24,7 +24,8 @@ import type {
 import { PendingSyncs } from "../../../engine/io/pending_syncs.ts";
 import { allOf } from "../../../engine/io/async/wait.ts";
 import type { BatchOrigin, BatchScanner, ScannedBatches } from "../../../engine/io/batch_scanner.ts";
-import { Volume } from "../../../engine/io/volume/volume.ts";
+import { Volume, commitOf } from "../../../engine/io/volume/volume.ts";
+import type { VolumeWork } from "../../../engine/io/volume/volume.ts";
 import { scans } from "../../../engine/io/scans.ts";
 import { BatchScan, SCAN_PRODUCE } from "../../../native/scan.ts";
 
@@ -593,10 +594,10 @@ export class SimulatedDisk implements Disk, SimulatedHost {
     inode.synced(upTo);
   }
 
-  whenSyncMayEnd(): Promise<void> {
+  whenSyncMayEnd(work: VolumeWork = commitOf([])): Promise<void> {
     const mayEnd = this.holdSyncs
       ? new Promise<void>((resolve) => this.#held.push(resolve))
-      : this.#options.whileSyncing?.() ?? null;
+      : this.#options.whileSyncing?.(work) ?? null;
     if (mayEnd === null) return Promise.resolve();
     const { pendingSyncs } = this;
     const cohort = pendingSyncs.begin();
@@ -691,7 +692,7 @@ export interface SimulatedDiskOptions {
   /** The wall clock that stamps files; without it they say 0. */
   readonly wallMs?: () => number;
   /** Resolves when the device is done with a sync that begins now; null, and without it: at once. */
-  readonly whileSyncing?: () => Promise<void> | null;
+  readonly whileSyncing?: (work: VolumeWork) => Promise<void> | null;
 }
 
 function namesOf(path: string): string[] {

@@ -10,6 +10,8 @@ import { SimulatedInode } from "./disk_simulated_tree.ts";
 import type { SimulatedNode } from "./disk_simulated_tree.ts";
 import { finishPages } from "../../../native/page_work.ts";
 import { scans } from "../../../engine/io/scans.ts";
+import { commitOf, transferOf } from "../../../engine/io/volume/volume.ts";
+import type { VolumeWork } from "../../../engine/io/volume/volume.ts";
 
 export type ThreadCall = "write" | "name" | "size" | "stat";
 
@@ -39,7 +41,7 @@ export interface SimulatedHost {
   cut(): never;
   /** Passes a sync point and makes the changes up to `upTo` durable. */
   syncInode(inode: SimulatedInode, path: string, upTo: number): void;
-  whenSyncMayEnd(): Promise<void>;
+  whenSyncMayEnd(work: VolumeWork): Promise<void>;
   soon<Result>(kind: ThreadCall, call: () => Result): Soon<Result>;
 }
 
@@ -50,6 +52,8 @@ export class SimulatedFile implements DiskFile {
   /** Set while a descriptor would be held: borrowed, or a promise pending. */
   #pinned: SimulatedInode | null = null;
   #pins = 0;
+  /** Written since the last sync began. */
+  #dirtyBytes = 0;
   #wasOpened = false;
   #isClosed = false;
   #isRemoved = false;
@@ -119,6 +123,7 @@ export class SimulatedFile implements DiskFile {
       code = outcome === "short" ? SHORT_WRITE : outcome;
     }
     inode.write(bytes.subarray(0, count), position, this.#disk.nextChange());
+    this.#dirtyBytes += count;
     inode.modifiedMs = this.#disk.nowMs();
     if (outcome === "cut") this.#disk.cut();
     if (code !== null) throw this.#disk.latch(new WriteFault(this.#path, code, count));
@@ -131,7 +136,7 @@ export class SimulatedFile implements DiskFile {
     // On a thread, so that a later block may land first.
     const writing = this.#disk.soon("write", () => this.write([pages, new Uint8Array(zeroBytes)], position));
     if (writing instanceof Promise) await writing;
-    await this.sync();
+    await this.#sync(transferOf(this.#dirtyBytes));
   }
 
   allocate(position: number, length: number): void {
@@ -164,14 +169,19 @@ export class SimulatedFile implements DiskFile {
     this.#change("truncate", () => inode.resize(size, this.#disk.nextChange()));
   }
 
-  async sync(): Promise<void> {
+  sync(): Promise<void> {
+    return this.#sync(commitOf([this.#dirtyBytes]));
+  }
+
+  async #sync(work: VolumeWork): Promise<void> {
+    this.#dirtyBytes = 0;
     this.#disk.guard(SYNC_STAGE, this.#path);
     if (this.#isRemoved && this.#pinned === null) return;
     this.#checkOpen(SYNC_STAGE);
     const inode = this.#pin();
     const upTo = this.#disk.lastChange;
     try {
-      await this.#disk.whenSyncMayEnd();
+      await this.#disk.whenSyncMayEnd(work);
       this.#disk.syncInode(inode, this.#path, upTo);
     } finally {
       this.#unpin();

@@ -36,6 +36,10 @@ withThreads("open files share one job, and one that is not open gets its own fsy
   expect(world.disk.pendingSyncs).toMatchObject({ pendingCount: 0, syncedBytes: 3 * 14 * KIB });
 });
 
+test("a round whose logs have all been deleted has nothing to do", async () => {
+  expect(await nodeDisk().syncTogether([])).toBeUndefined();
+});
+
 test("a round with a file that cannot be fsynced fails, and latches the disk", async () => {
   using world = written(2, KIB);
   const refusing = world.disk.file("/dev/null");
