@@ -7,6 +7,7 @@ import { failuresTable } from "./failure_table.ts";
 import type { SingleNode } from "./rows.ts";
 import { largeClusterTable, operationsTable } from "./scale_tables.ts";
 import { embeddedTable, singleNodeText } from "./single_node_tables.ts";
+import { VOLUME_ROWS, volumesTable } from "./volume_table.ts";
 import { ZONE_ROWS, zonesTable } from "./zone_tables.ts";
 
 export interface Section {
@@ -48,6 +49,9 @@ function plan(
 const ZONES =
   `zones ${Object.keys(ZONE_ROWS).join(" ")} --sides millrace,os,kafka,kafka-tuned ` +
   "--seconds 4 --warm-kafka 420 --warm-millrace 80";
+const VOLUMES =
+  `zones ${Object.keys(VOLUME_ROWS).join(" ")} --sides millrace,kafka ` +
+  "--lead 2 --seconds 6 --warm-kafka 150 --warm-millrace 50";
 const LIMITED =
   "zones keyed@2:limited keyed-consumed@2:limited bulk@2:limited keyed@2:capped " +
   "--sides four-brokers,millrace,kafka,kafka:6:8:2 --threads --thread-share 0.025 --lead 8 --seconds 10 " +
@@ -65,6 +69,7 @@ export const SINGLE_NODE: PlannedMeasurement = {
 
 export const PLAN: readonly PlannedMeasurement[] = [
   plan("zones", 26, ZONES, KAFKA, zonesTable),
+  plan("volumes", 30, VOLUMES, DETAILS, volumesTable),
   plan("clients", 12, "clients --nodes 1 --records 500000 --rounds 6", KAFKA, clientsText),
   SINGLE_NODE,
   plan("failures", 22, "sick --vs kafka", "docs/performance/failures.md", failuresTable),

@@ -6,18 +6,18 @@ import type { RowResult } from "../zones/report.ts";
 import { isLatencyRow, withWarmUpNote } from "./zone_tables.ts";
 import type { SideResult, Zones } from "./zone_tables.ts";
 
-/** The published rows, with their loads in words. */
+/** The published rows. A broker remembers a limit for half a minute, so each file system's fast volume comes first. */
 export const VOLUME_ROWS: Readonly<Record<string, string>> = {
+  "defaults@0:one:fast": "fast volume, a default producer",
+  "defaults@0:one:fast:idle60": "its first second after an idle minute",
+  "steady-2@0:one:fast": "fast volume, ack p50 and p99 at 2 MB/s",
   "keyed@0:one:gp3": "gp3, keyed records over 100 partitions",
   "many@0:one:gp3": "gp3, 16 producers",
   "defaults@0:one:gp3": "gp3, a default producer",
   "keyed@0:one:small": "500 requests/s, keyed records",
-  "defaults@0:one:fast": "fast volume, a default producer",
-  "defaults@0:one:fast:idle60": "its first second after an idle minute",
-  "steady-2@0:one:fast": "fast volume, ack p50 and p99 at 2 MB/s",
+  "steady-2@0:one:fast:xfs": "XFS on a fast volume, ack p50 and p99",
   "keyed@0:one:gp3:xfs": "XFS on gp3, keyed records",
   "defaults@0:one:gp3:xfs": "XFS on gp3, a default producer",
-  "steady-2@0:one:fast:xfs": "XFS on a fast volume, ack p50 and p99",
   "keyed@2:gp3:1/3:leader": "a leader and two followers on a third of gp3",
   "steady-30@2:weak": "one weak volume of three, 31 MB/s offered",
   "steady-100@0:weak": "one weak volume of three, 102 MB/s offered",
