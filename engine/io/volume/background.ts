@@ -7,9 +7,10 @@ import type { Volume, VolumeWork } from "./volume.ts";
 /** A job's own sleep, which its stop may end early or reject. */
 export type Sleep = (ms: number) => Promise<void>;
 
-export interface WarmedFile extends Pick<FileReader, "isResident" | "size"> {
-  /** `isExact`: without readahead. */
-  warm(position: number, length: number, isExact?: boolean): Promise<void>;
+/** A segment is one. Asking the file for its size could make the event loop wait for the disk. */
+export interface SizedFile {
+  readonly file: Pick<FileReader, "isResident" | "warm">;
+  readonly readableBytes: number;
 }
 
 export interface BackgroundOptions {
@@ -76,9 +77,10 @@ export class Background {
    * Reads what is missing of the range into the page cache. The kernel's readahead would spend megabytes past the gate,
    * so a paced job stays ahead of it. It reads from the far end, because a cached page can start a readahead too.
    */
-  async warm(file: WarmedFile, position: number, length: number, sleep: Sleep): Promise<void> {
+  async warm(source: SizedFile, position: number, length: number, sleep: Sleep): Promise<void> {
+    const { file } = source;
     if (!this.isPacing) return file.isResident(position, length) ? undefined : file.warm(position, length);
-    for (let end = endOfLead(file, position, length); end > position && !file.isResident(position, end - position);) {
+    for (let end = endOfLead(source, position, length); end > position && !file.isResident(position, end - position);) {
       const from = Math.max(position, end - this.#stepBytes(1));
       const bytes = end - from;
       if (!file.isResident(from, bytes)) await this.read(bytes, sleep, () => file.warm(from, bytes, true));
@@ -137,11 +139,11 @@ export class Background {
 }
 
 /** Whether a paced `warm` has anything to read. */
-export function isCold(file: WarmedFile, position: number, length: number): boolean {
-  const end = endOfLead(file, position, length);
-  return end > position && !file.isResident(position, end - position);
+export function isCold(source: SizedFile, position: number, length: number): boolean {
+  const end = endOfLead(source, position, length);
+  return end > position && !source.file.isResident(position, end - position);
 }
 
-function endOfLead(file: WarmedFile, position: number, length: number): number {
-  return Math.min(file.size(), position + length + LEAD_BYTES);
+function endOfLead({ readableBytes }: SizedFile, position: number, length: number): number {
+  return Math.min(readableBytes, position + length + LEAD_BYTES);
 }

@@ -4,6 +4,7 @@ import { DiskFault } from "../../core/model/errors.ts";
 import { ignore, sleep } from "../../io/async/wait.ts";
 import type { Clock } from "../../io/clock.ts";
 import { isCold } from "../../io/volume/background.ts";
+import type { SizedFile } from "../../io/volume/background.ts";
 import type { FetchPlan, Partition } from "../../storage/partition/partition.ts";
 
 /** What one partition sends to one new replica. */
@@ -46,10 +47,14 @@ export class ColdCopies {
     const copy = this.#copyOf(partition, brokerId, state!.partitionEpoch, lag);
     if (copy.isReading) return true;
     if (!copy.isGaining || copy.readOffset === offset) return false;
-    if (!ranges.some(needsRead)) return false;
+    const segments = partition.log.readableSegments;
+    const reads = ranges.flatMap((range) =>
+      segments.filter(({ file }) => file === range.file).map((segment) => ({ ...range, segment })),
+    );
+    if (!reads.some(needsRead)) return false;
     const read = async (): Promise<void> => {
-      for (const { file, length, position } of ranges) {
-        await background.warm(file, position, length, (ms) => sleep(this.#clock, ms));
+      for (const { length, position, segment } of reads) {
+        await background.warm(segment, position, length, (ms) => sleep(this.#clock, ms));
       }
     };
     [copy.isReading, copy.readOffset] = [true, offset];
@@ -79,9 +84,9 @@ export class ColdCopies {
   }
 }
 
-function needsRead({ file, length, position }: FetchPlan["ranges"][number]): boolean {
+function needsRead({ length, position, segment }: FetchPlan["ranges"][number] & { segment: SizedFile }): boolean {
   try {
-    return isCold(file, position, length);
+    return isCold(segment, position, length);
   } catch (error) {
     if (!(error instanceof DiskFault)) throw error;
     return false;

@@ -1,8 +1,8 @@
 import { INT64_MAX } from "../../core/base/int64.ts";
 import type { Clock } from "../../io/clock.ts";
 import { SLICE_MS } from "../../io/async/turn.ts";
-import type { DiskFile, FileReader } from "../../io/disk.ts";
-import type { Background } from "../../io/volume/background.ts";
+import type { DiskFile } from "../../io/disk.ts";
+import type { Background, SizedFile } from "../../io/volume/background.ts";
 
 /** A debt of less is not worth a timer. */
 const DEBT_MS_MIN = 5;
@@ -126,8 +126,8 @@ export class CleaningPace {
   }
 
   /** See Background. */
-  warm(file: FileReader, position: number, length: number): Promise<void> {
-    return this.during(this.#budget.background!.warm(file, position, length, this.#sleepUnlessAborted));
+  warm(source: SizedFile, position: number, length: number): Promise<void> {
+    return this.during(this.#budget.background!.warm(source, position, length, this.#sleepUnlessAborted));
   }
 
   /** See Background. */

@@ -134,7 +134,7 @@ export class CleanReader {
     const segment = this.#segment!;
     // First, because a failed `readCached` starts the read.
     if (pace.yieldsToAcks) {
-      await pace.warm(segment.file, this.#position, length);
+      await pace.warm(segment, this.#position, length);
       guard(segment);
     }
     this.#filled = segment.file.readCached(this.#chunk, 0, length, this.#position);

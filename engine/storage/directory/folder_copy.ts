@@ -88,7 +88,7 @@ export class FolderCopy {
       this.#checkWanted();
       const stepBytes = yieldsToAcks && writes.isPacing ? writes.writeBytes : Infinity;
       const wanted = Math.min(piece.length, stepBytes, size - position);
-      if (yieldsToAcks) await reads.warm(source, position, wanted, this.#sleep);
+      if (yieldsToAcks) await reads.warm({ file: source, readableBytes: size }, position, wanted, this.#sleep);
       else if (!source.isResident(position, wanted)) await source.warm(position, wanted);
       const count = source.read(piece, 0, wanted, position);
       if (count === 0) break; // truncated concurrently

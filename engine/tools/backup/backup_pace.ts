@@ -41,9 +41,10 @@ export class BackupPace {
     if (length <= 0) return;
     const file = this.#disk.file(path);
     try {
-      if (!isCold(file, position, length)) return;
+      const source = { file, readableBytes: file.size() };
+      if (!isCold(source, position, length)) return;
       await this.#probe();
-      if (this.#background.isPacing) await this.#background.warm(file, position, length, pause);
+      if (this.#background.isPacing) await this.#background.warm(source, position, length, pause);
     } catch (error) {
       if (!(error instanceof DiskFault)) throw error; // the node may have renamed the file
     } finally {

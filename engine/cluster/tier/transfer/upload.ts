@@ -86,7 +86,7 @@ export async function uploadSegment(context: TierContext, catalog: Catalog, uplo
 /** The transfer thread then finds the range in the page cache. */
 async function yieldToAcks(context: TierContext, { local, log }: Upload, range: ByteRange): Promise<void> {
   if (!log.background.isPacing) return;
-  await log.background.warm(local.file, range.position, range.length, (ms) => context.sleep(ms));
+  await log.background.warm(local, range.position, range.length, (ms) => context.sleep(ms));
 }
 
 /** A damaged segment is not copied: its other replicas can still repair it. */

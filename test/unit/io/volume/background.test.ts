@@ -32,7 +32,6 @@ class World {
 
   readonly file = {
     isResident: () => false,
-    size: () => 8 * MIB,
     warm: async (_position: number, bytes: number): Promise<void> => {
       await Promise.resolve();
       this.#spentUntilMs = Math.max(this.#spentUntilMs, this.nowMs - 100) + bytes / perMs(this.spareMib);
@@ -42,11 +41,13 @@ class World {
     },
   };
 
+  readonly source = { file: this.file, readableBytes: 8 * MIB };
+
   /** Returns the job's MiB a second. */
   async readFor(ms: number): Promise<number> {
     const startMs = this.nowMs;
     let mib = 0;
-    for (; this.nowMs < startMs + ms; mib += 8) await this.gate.warm(this.file, 0, 8 * MIB, this.sleep);
+    for (; this.nowMs < startMs + ms; mib += 8) await this.gate.warm(this.source, 0, 8 * MIB, this.sleep);
     return mib / ((this.nowMs - startMs) / 1000);
   }
 }
@@ -95,7 +96,7 @@ test.each<[string, (world: World) => void]>([
   const world = new World(1_000);
   expect(world.gate.isPacing).toBe(true);
   change(world);
-  await world.gate.warm(world.file, 0, 8 * MIB, world.sleep);
+  await world.gate.warm(world.source, 0, 8 * MIB, world.sleep);
   expect(world.reads.map(({ bytes }) => bytes)).toEqual([8 * MIB]);
   expect(await world.gate.writeBack({ sync: () => Promise.reject(new Error("fsync")) }, MIB, world.sleep)).toBe(0);
 });
@@ -103,19 +104,18 @@ test.each<[string, (world: World) => void]>([
 test("a paced job reads without readahead, from 8 MiB beyond its range, and only what is missing", async () => {
   const [world, reads] = [new World(1_000), [] as unknown[]];
   const file = {
-    size: () => 100 * MIB,
     isResident: (position: number, length: number) => position + length <= 8.5 * MIB,
     warm: async (...read: unknown[]) => void reads.push(read),
   };
-  await world.gate.warm(file, 0, MIB, world.sleep);
+  await world.gate.warm({ file, readableBytes: 100 * MIB }, 0, MIB, world.sleep);
   expect(reads).toEqual([8.75, 8.5].map((mib) => [mib * MIB, MIB / 4, true]));
 });
 
 test("cached reads are free, and a job that its sleep ends leaves the gate open", async () => {
   const world = new World(1_000);
-  await world.gate.warm({ ...world.file, isResident: () => true }, 0, 64 * MIB, world.sleep);
+  await world.gate.warm({ ...world.source, file: { ...world.file, isResident: () => true } }, 0, 64 * MIB, world.sleep);
   expect(world.nowMs).toBe(0);
-  const stopped = world.gate.warm(world.file, 0, MIB, () => Promise.reject(new Error("stopped")));
+  const stopped = world.gate.warm(world.source, 0, MIB, () => Promise.reject(new Error("stopped")));
   expect(await stopped.catch((error: Error) => error.message)).toBe("stopped");
   expect(await world.readFor(100)).toBeGreaterThan(30);
 });
