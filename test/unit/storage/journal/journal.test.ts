@@ -224,6 +224,26 @@ test("an idle journal gives its space back to a disk that is nearly full", async
   }
 });
 
+test("a sync that waits behind a block that fails goes to its file too, or its entry would follow a gap", async () => {
+  const { clock, disk, logs, settled, write } = await world(1);
+  await settled();
+  const blockWrite = Promise.withResolvers<void>();
+  disk.whileWorking = () => blockWrite.promise;
+  const blocks: string[] = [];
+  disk.plan = ({ kind, path }) =>
+    kind === "write" && path === `${JOURNAL}/0` && blocks.push(path) === 1 ? "ENOSPC" : "go";
+  const pending = write();
+  disk.useThreads(); // for the block alone
+  await microtasks();
+  disk.leaveThreads();
+  pending.push(...write());
+  await microtasks();
+  blockWrite.resolve();
+  clock.endTick();
+  await Promise.all(pending);
+  expect([blocks.length, logs[0]!.stableOffset]).toEqual([1, 4]);
+});
+
 describe("a journal goes", () => {
   test("at a clean stop, and stays after one that was not", async () => {
     const { directory, disk, settled } = await world(3);
