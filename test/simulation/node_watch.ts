@@ -53,6 +53,7 @@ export class NodeWatch {
   readonly #calls = new Set<NodeCall>();
   #endsAtStop = new Map<string, number>();
   #durableAtCrash = new Map<string, number>();
+  readonly #reportedDamage = new Set<string>();
   #wrong: string | null = null;
   #frozenUntilMs = 0;
 
@@ -86,11 +87,16 @@ export class NodeWatch {
   /** Called just before a crash that must lose nothing. `store` is null while the node starts. */
   crashing(store: Store | null): void {
     this.#durableAtCrash.clear();
+    this.#reportedDamage.clear();
     for (const { highWatermark, index, isGone, log, topicId } of store?.partitions.opened() ?? []) {
       const durable = Math.min(highWatermark, log.stableOffset);
       if (!isGone && log.isOpen && durable > log.localStartOffset)
         this.#durableAtCrash.set(`${topicId} ${index}`, durable);
     }
+  }
+
+  damageReported(topic: string, index: number): void {
+    this.#reportedDamage.add(`${topic}-${index}`);
   }
 
   /** Checks the log end offsets. Must be called before the node's followers fetch anything. */
@@ -100,7 +106,11 @@ export class NodeWatch {
       if (unwritten !== undefined)
         this.#wrong ??= `recovery accepted bytes of ${unwritten.file.path} that the device lacks`;
       const durable = this.#durableAtCrash.get(`${topicId} ${index}`) ?? 0;
-      if (log.logEndOffset < durable)
+      // A damaged replica that nobody counts on is set aside and opened again, which can happen before this check.
+      const { eligibleLeaderReplicas, isr } = store.image.topicById(topicId)!.partitions[index]!;
+      const isCountedOn = [...isr, ...eligibleLeaderReplicas].includes(store.nodeId);
+      const isFetchedAgain = !isCountedOn && this.#reportedDamage.has(`${topic}-${index}`);
+      if (log.logEndOffset < durable && !isFetchedAgain)
         this.#wrong ??= `${topic}-${index} was durable up to ${durable} before a crash, and ends at ${log.logEndOffset} now`;
       const before = this.#endsAtStop.get(`${topicId} ${index}`) ?? 0;
       if (log.logEndOffset >= before) continue;

@@ -110,6 +110,7 @@ const SHORT_METADATA_LOG = {
 };
 /** Segments hold only a few batches, so that truncations and power losses coincide with rolls. */
 const SHORT_SEGMENTS = { "internal.segment.bytes": "500" };
+const LOG_DAMAGED = "a log is damaged";
 const DAMAGE_MESSAGE = /^(a log is damaged|the journal has corrupt blocks)/;
 const SESSION_EXPIRED = "a broker is fenced: its heartbeats have stopped";
 const SHORT_LOG = /lacks the segments with offsets/;
@@ -294,6 +295,10 @@ class Story {
       for (const { id } of this.#cluster.nodes.filter(isFailing)) this.#leaderAcks.failed(this.#cluster, id);
       if (message === SESSION_EXPIRED) this.#leaderAcks.failed(this.#cluster, fields!.brokerId as number);
       if (message === "checkpoint file not written") this.#staleStarts.add(name);
+      if (message === LOG_DAMAGED) {
+        const { watch } = this.#cluster.machines.find((each) => each.name === name)!;
+        watch.damageReported(fields!.topic as string, fields!.partition as number);
+      }
       const mayBeDamaged =
         this.#damaged.some((each) => each.name === name) || (this.#staleStarts.has(name) && SHORT_LOG.test(line));
       const isFalseAlarm = DAMAGE_MESSAGE.test(message) && !mayBeDamaged;
