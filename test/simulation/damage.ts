@@ -15,9 +15,10 @@ import {
 } from "../../engine/storage/log/directory_names.ts";
 import { batchesIn } from "../../engine/core/model/batch_run.ts";
 import { LEADER_EPOCH_AT, MAGIC_AT, baseOffsetOf, leaderEpochOf } from "../../engine/core/model/record_batch.ts";
+import { outlineProducerSnapshot } from "../../engine/storage/producers/producer_snapshot.ts";
 import type { Chance } from "../support/chance.ts";
 import { numberedId } from "../support/images.ts";
-import { DATA_DIR, codecs } from "../support/log_harness.ts";
+import { DATA_DIR, codecs, crc32c } from "../support/log_harness.ts";
 import { TOPIC } from "./actors/actors.ts";
 import { Violation } from "./history.ts";
 import type { WholeNode } from "./whole_node.ts";
@@ -92,11 +93,15 @@ export function isBelowRecoveryScan(
   return hit !== undefined && baseOffsetOf(bytes, hit.start) < scanFrom;
 }
 
-/** Returns the offset of the newest snapshot at or below the recovery point. */
+/** Returns the offset of the newest readable snapshot at or below the recovery point. */
 function recoveryStart(disk: SimulatedDisk, topic: string, index: number, names: readonly string[]): number {
   const points = parseOffsetCheckpoint(disk.readAll(`${DATA_DIR}/${RECOVERY_POINT_FILE}`) ?? new Uint8Array());
   const point = points.ok ? (points.value.get(topic, index) ?? 0) : 0;
-  const snapshots = names.filter((name) => name.endsWith(".snapshot")).map((name) => Number.parseInt(name, 10));
+  const isWhole = (name: string): boolean =>
+    outlineProducerSnapshot(disk.readAll(`${DATA_DIR}/${topic}-${index}/${name}`)!, crc32c).ok;
+  const snapshots = names
+    .filter((name) => name.endsWith(".snapshot") && isWhole(name))
+    .map((name) => Number.parseInt(name, 10));
   return snapshots.findLast((offset) => offset <= point) ?? 0;
 }
 
