@@ -279,7 +279,7 @@ export abstract class Machine {
 
   async #syncOn(throttled: ThrottledVolume, work: VolumeWork, delayMs: number): Promise<void> {
     const { volume } = this.disk;
-    const beganMs = volume.begin();
+    const beganMs = volume.begin(work);
     if (delayMs > 0) await this.#diskCall("an fsync", delayMs);
     const nextWaitMs = throttled.begin(work);
     for (let ms = nextWaitMs(); ms > 0; ms = nextWaitMs()) await this.#diskCall("an fsync", ms);

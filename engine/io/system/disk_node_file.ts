@@ -25,6 +25,7 @@ import type { PendingSyncs } from "../pending_syncs.ts";
 import { commitOf, transferOf } from "../volume/volume.ts";
 import type { Volume } from "../volume/volume.ts";
 import type { WriteBack } from "./write_back.ts";
+import { RunningSync } from "./running_sync.ts";
 import { errorOf, settleSync } from "./sync_result.ts";
 import type { DiskThreads } from "./disk_threads.ts";
 import { writeWhole, writeWholeBeside } from "./whole_write.ts";
@@ -288,7 +289,7 @@ export class NodeDiskFile implements DiskFile {
   }
 
   #sync(write: DirectWrite | undefined): Promise<void> {
-    const { latch, descriptors, native, pace, pendingSyncs, volume } = this.#context;
+    const { latch, descriptors, native, pace } = this.#context;
     const slot = this.#slot;
     let fd: number;
     try {
@@ -305,17 +306,14 @@ export class NodeDiskFile implements DiskFile {
       return Promise.reject(error);
     }
     const covered = slot.lastWrite;
-    const startedMs = volume.begin();
     const bytes = write?.pages.length ?? this.#run.end - this.#run.start;
-    const isInline = pace.begin(bytes + (write?.zeroBytes ?? 0), startedMs);
+    const zeroBytes = write?.zeroBytes ?? 0;
+    const work = write !== undefined && write.grows !== true ? transferOf(bytes) : commitOf([bytes + zeroBytes]);
+    const running = new RunningSync(this.#context, work, bytes, zeroBytes);
     this.#run.start = this.#run.end;
     return new Promise((resolve, reject) => {
-      const cohort = pendingSyncs.begin(bytes);
       const done = (error: unknown, threadMs?: number): void => {
-        pendingSyncs.end(cohort, bytes);
-        const isPlain = write !== undefined && write.grows !== true;
-        volume.end(startedMs, isPlain ? transferOf(bytes) : commitOf([bytes + (write?.zeroBytes ?? 0)]), threadMs);
-        pace.end(startedMs, performance.now());
+        running.end(threadMs);
         if (error instanceof WriteFault) {
           descriptors.unpin(slot);
           return reject(latch.latchIfGrave(error));
@@ -324,7 +322,7 @@ export class NodeDiskFile implements DiskFile {
         descriptors.unpin(slot);
         settleSync(latch, slot.path, error, resolve, reject);
       };
-      if (isInline) pace.afterInline(done, this.#syncInline(fd, write), startedMs);
+      if (running.isInline) pace.afterInline(done, this.#syncInline(fd, write), running.startedMs);
       else if (write === undefined) syncBeside(native, fd, bytes, done);
       else this.#writeAndSync(fd, write, done);
     });

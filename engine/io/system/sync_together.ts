@@ -1,5 +1,7 @@
+import { dirname } from "node:path";
 import { allOf } from "../async/wait.ts";
 import { commitOf } from "../volume/volume.ts";
+import { RunningSync } from "./running_sync.ts";
 import { errorOf, settleSync } from "./sync_result.ts";
 import type { BegunSync, FileContext, NodeDiskFile } from "./disk_node_file.ts";
 
@@ -8,7 +10,6 @@ export function syncTogether(context: FileContext, files: readonly NodeDiskFile[
   if (files.length === 0) return Promise.resolve();
   const threads = context.latch.fault === null ? context.native.ioThreads() : null;
   if (threads?.hasSyncThread() !== true) return allOf(files.map((file) => file.sync()));
-  const { latch, pace, pendingSyncs, volume } = context;
   const begun: BegunSync[] = [];
   const closed: NodeDiskFile[] = [];
   for (const file of files) {
@@ -17,18 +18,16 @@ export function syncTogether(context: FileContext, files: readonly NodeDiskFile[
     else begun.push(sync);
   }
   const work = commitOf(begun.map(({ bytes }) => bytes));
-  const startedMs = volume.begin();
-  const cohort = pendingSyncs.begin(work.bytes);
-  pace.begin(work.bytes, startedMs);
+  const running = new RunningSync(context, work, work.bytes);
+  // The result does not tell which file has failed, so a fault names the data directory.
+  const dir = dirname(dirname(files[0]!.path));
   const together = new Promise<void>((resolve, reject) => {
     threads.syncTogether(
       begun.map(({ fd }) => fd),
       (result, tookMs) => {
-        pendingSyncs.end(cohort, work.bytes);
-        pace.end(startedMs, performance.now());
-        volume.end(startedMs, work, tookMs);
+        running.end(tookMs);
         for (const sync of begun) sync.end(result === 0);
-        settleSync(latch, files[0]!.path, errorOf(result), resolve, reject);
+        settleSync(context.latch, dir, errorOf(result), resolve, reject);
       },
     );
   });

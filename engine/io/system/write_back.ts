@@ -5,14 +5,13 @@ import { ignore } from "../async/wait.ts";
 import { DIRECT_BLOCK_BYTES } from "../disk.ts";
 import type { FaultLatch } from "../disk_fault.ts";
 import type { PendingSyncs } from "../pending_syncs.ts";
-import { transferOf } from "../volume/volume.ts";
+import { REQUEST_BYTES_MAX, transferOf } from "../volume/volume.ts";
 import type { Volume } from "../volume/volume.ts";
 import { settleSync } from "./sync_result.ts";
 import type { DirtyRun } from "./sync_pace.ts";
 
 /** A volume that has reached its limit gets steps that take it about two milliseconds. */
 const STEP_MS = 2;
-const STEP_BYTES_MIN = 256 * 1024;
 const STEP_BYTES_MAX = 1 << 20;
 
 interface DiskParts {
@@ -44,14 +43,14 @@ async function step(context: DiskParts, fd: number, path: string, run: DirtyRun)
   const stepBytes = (volume.estimate.bytesLimit?.perMs ?? Infinity) * STEP_MS;
   const position = run.start;
   // A page that two steps shared would be written twice.
-  const end = position + Math.max(STEP_BYTES_MIN, Math.min(STEP_BYTES_MAX, stepBytes));
+  const end = position + Math.max(REQUEST_BYTES_MAX, Math.min(STEP_BYTES_MAX, stepBytes));
   const bytes = Math.min(end - (end % DIRECT_BLOCK_BYTES), run.end) - position;
-  const beganMs = volume.begin();
+  const work = { ...transferOf(bytes), mayBeDone: true };
+  const beganMs = volume.begin(work);
   const cohort = pendingSyncs.begin(bytes);
   const result = await new Promise<number>((resolve) => {
     threads.writeBack(fd, position, bytes, (code, tookMs) => {
-      // The kernel may have written them already, so the duration says nothing about the latency.
-      volume.end(beganMs, { ...transferOf(bytes), trips: 2 }, tookMs);
+      volume.end(beganMs, work, tookMs);
       resolve(code);
     });
   });

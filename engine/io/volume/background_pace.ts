@@ -4,6 +4,7 @@
  */
 import { budgetOf } from "./estimate.ts";
 import type { VolumeEstimate } from "./estimate.ts";
+import { PAGE_BYTES, REQUEST_BYTES_MAX } from "./volume.ts";
 import type { VolumeWork } from "./volume.ts";
 
 export interface Pace {
@@ -24,10 +25,9 @@ export interface EndedStep extends VolumeWork {
   readonly endMs: number;
 }
 
-/** Network volumes count this as one request, and the slower ones move it in 2 ms. */
-export const STEP_BYTES_MIN = 256 * 1024;
+/** The slower network volumes move it in 2 ms. */
+const STEP_BYTES_MIN = REQUEST_BYTES_MAX;
 const STEP_BYTES_MAX = 4 << 20;
-const PAGE_BYTES = 4096;
 
 export const FIRST_PACE: Pace = { bytesPerMs: 32 * 1024, overheadMs: 0, lateSteps: 0, writtenPerMs: 0, endMs: 0 };
 

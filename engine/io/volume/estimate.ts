@@ -11,6 +11,8 @@ export interface VolumeWindow {
   readonly overdueMs: number;
   readonly bytes: number;
   readonly requests: number;
+  /** Of those that are still in flight. */
+  readonly runningBytes: number;
   /** The quickest that was a single write, and the quickest of any kind. Infinity: there was none. */
   readonly quickestWriteMs: number;
   readonly quickestMs: number;
@@ -89,6 +91,8 @@ const CONFIRMING_WEIGHT = 0.25;
 /** A limit is an average over this range of times, because a volume saves unused budget and fsyncs end in bunches. */
 const QUEUED_MS_MIN = 300;
 const QUEUED_MS_MAX = 3_000;
+/** The bytes in flight are missing from that average, so they may be only this share of it. */
+const UNCOUNTED_SHARE = 0.1;
 /** No volume runs out of bytes with requests as small as the one, or out of requests with the other. */
 const SMALL_REQUEST_BYTES = 16 * 1024;
 const LARGE_REQUEST_BYTES = 128 * 1024;
@@ -131,7 +135,10 @@ export function nextEstimate(before: VolumeEstimate, window: VolumeWindow): Volu
     bound: null,
   };
   if (queuedMs < QUEUED_MS_MIN || overdueShare < QUEUED_SHARE) return { ...next, bound: boundOf(next, endMs) };
-  return { ...atLimit(next, endMs), queuedWindows: before.queuedWindows + 1 };
+  // Without the large write that they queue behind, a few small ones would pass for all that the volume can do.
+  const isTelling = window.runningBytes <= UNCOUNTED_SHARE * queued.bytesPerMs * queuedMs;
+  const limited = isTelling ? atLimit(next, endMs) : { ...next, bound: before.bound ?? "bytes" };
+  return { ...limited, queuedWindows: before.queuedWindows + 1 };
 }
 
 /** Whether no write has had to queue lately. */

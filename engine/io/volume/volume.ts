@@ -2,9 +2,10 @@ import { UNKNOWN_VOLUME, nextEstimate } from "./estimate.ts";
 import type { VolumeEstimate, VolumeWindow } from "./estimate.ts";
 
 const WINDOW_MS = 100;
+const SHORT_WINDOW_MS = 1;
 /** Network volumes count a larger write as several requests. */
-const REQUEST_BYTES_MAX = 256 * 1024;
-const PAGE_BYTES = 4096;
+export const REQUEST_BYTES_MAX = 256 * 1024;
+export const PAGE_BYTES = 4096;
 /** The transfer of so few bytes adds little to a write's latency. */
 const SMALL_BYTES_MAX = 64 * 1024;
 /** A file system commits with a write of its log and one of a commit record. */
@@ -24,6 +25,8 @@ export interface VolumeWork {
   readonly requests: number;
   /** The requests that have to follow one another. */
   readonly trips: number;
+  /** The kernel may have done it already, so its duration says nothing about the latency. */
+  readonly mayBeDone?: boolean;
 }
 
 /** A read, or a write to blocks that were written before. */
@@ -47,7 +50,9 @@ function dueMsOf({ bytes, trips }: VolumeWork, { isDistant, latencyMs }: VolumeE
   return OVERDUE_RATIO * trips * latencyMs + slackMs;
 }
 
-type OpenWindow = { -readonly [Key in Exclude<keyof VolumeWindow, "endMs" | "lengthMs">]: VolumeWindow[Key] };
+type OpenWindow = {
+  -readonly [Key in Exclude<keyof VolumeWindow, "endMs" | "lengthMs" | "runningBytes">]: VolumeWindow[Key];
+};
 
 /**
  * Volume: watches the fsyncs of one data directory, and estimates from them what its device can do. Whatever else
@@ -63,6 +68,7 @@ export class Volume {
   #endedMs = -Infinity;
   #overdueUntilMs = -Infinity;
   #running = 0;
+  #runningBytes = 0;
   #hasOverlap = false;
 
   constructor(nowMs: () => number) {
@@ -76,8 +82,9 @@ export class Volume {
   }
 
   /** The caller passes the result to `end`. */
-  begin(): number {
+  begin({ bytes }: VolumeWork): number {
     const nowMs = this.#advance();
+    this.#runningBytes += bytes;
     this.#hasOverlap = this.#running++ > 0;
     return nowMs;
   }
@@ -89,6 +96,7 @@ export class Volume {
     const tookMs = threadMs ?? nowMs - beganMs;
     const window = this.#window;
     this.#running--;
+    this.#runningBytes -= bytes;
     // Of several that were in flight or overdue at once, the time counts once.
     window.busyMs += Math.min(tookMs, nowMs - this.#endedMs);
     this.#endedMs = nowMs;
@@ -103,10 +111,11 @@ export class Volume {
       window.overdueMs += Math.min(overdueMs, nowMs - this.#overdueUntilMs);
       this.#overdueUntilMs = nowMs;
     }
-    if (trips === 1) window.quickestWriteMs = Math.min(window.quickestWriteMs, tookMs);
+    if (trips === 1 && work.mayBeDone !== true) window.quickestWriteMs = Math.min(window.quickestWriteMs, tookMs);
     window.quickestMs = Math.min(window.quickestMs, tookMs);
     window.hadLoneWrite ||= !this.#hasOverlap && bytes <= SMALL_BYTES_MAX;
-    this.#closeIfDue(nowMs);
+    // The end of a long write may be the only moment at which no bytes are uncounted.
+    this.#closeIfDue(nowMs, tookMs >= WINDOW_MS && this.#runningBytes < bytes ? SHORT_WINDOW_MS : WINDOW_MS);
   }
 
   #advance(): number {
@@ -116,10 +125,11 @@ export class Volume {
     return nowMs;
   }
 
-  #closeIfDue(endMs: number): void {
+  #closeIfDue(endMs: number, dueMs = WINDOW_MS): void {
     const lengthMs = endMs - this.#windowStartMs;
-    if (lengthMs < WINDOW_MS) return;
-    this.#estimate = nextEstimate(this.#estimate, { ...this.#window, endMs, lengthMs });
+    if (lengthMs < dueMs) return;
+    const runningBytes = this.#runningBytes;
+    this.#estimate = nextEstimate(this.#estimate, { ...this.#window, endMs, lengthMs, runningBytes });
     this.#window = emptyWindow();
     this.#windowStartMs = endMs;
   }

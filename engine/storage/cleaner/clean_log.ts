@@ -1,6 +1,6 @@
 import { runSoon } from "../../io/file_steps.ts";
 import { assert } from "../../core/base/assert.ts";
-import type { DiskFile } from "../../io/disk.ts";
+import { allOf } from "../../io/async/wait.ts";
 import { Codec } from "../../core/model/compression.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import * as batch from "../../core/model/record_batch.ts";
@@ -326,7 +326,7 @@ class LogCleaning {
       await confirmOutcomes(log, transactions, last.nextOffset, this.#task.pace);
       sealed = await output.seal(last.nextOffset, last.file);
       const { pace } = this.#task;
-      await pace.during(syncAll(output.writtenFiles));
+      await pace.during(allOf(output.writtenFiles.map((file) => file.sync())));
       this.#guard(group);
       if (!this.#hasSwapped) await pace.during(this.#task.beforeFirstSwap());
       this.#hasSwapped = true;
@@ -466,11 +466,4 @@ interface IndexedSegment {
   readonly sizeBytes: number;
   readonly offsetIndexBytes: number;
   readonly timeIndexBytes: number;
-}
-
-/** Waits for all even when one fails: none may still run when the files are removed. */
-async function syncAll(files: readonly DiskFile[]): Promise<void> {
-  for (const outcome of await Promise.allSettled(files.map((file) => file.sync()))) {
-    if (outcome.status === "rejected") throw outcome.reason;
-  }
 }

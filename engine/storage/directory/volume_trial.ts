@@ -3,15 +3,14 @@ import { DiskFault } from "../../core/model/errors.ts";
 import { TRIAL_MS_MAX } from "../../core/model/volume_report.ts";
 import type { Throughput } from "../../core/model/volume_report.ts";
 import type { Lifetime } from "../../io/async/lifetime.ts";
+import { allOf } from "../../io/async/wait.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Disk, DiskFile } from "../../io/disk.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Random } from "../../io/random.ts";
+import { PAGE_BYTES, REQUEST_BYTES_MAX } from "../../io/volume/volume.ts";
 import { TRIAL_FILE } from "../log/directory_names.ts";
 
-const PAGE_BYTES = 4096;
-/** Network volumes count a larger write as several requests. */
-const WRITE_BYTES_MAX = 256 * 1024;
 /** So many writes are in flight at most, each with the target's bytes for so long. That bounds the delay of an ack. */
 const WRITERS = 4;
 const WRITE_MS_MAX = 8;
@@ -84,7 +83,7 @@ export class VolumeTrial {
   async #load(file: DiskFile): Promise<void> {
     const { clock, logger, place, random } = this.#options;
     logger.info("test writes check whether this volume has more to spare than a saturated one", { dir: place.dir });
-    const pages = alignedBytes(WRITE_BYTES_MAX, PAGE_BYTES);
+    const pages = alignedBytes(REQUEST_BYTES_MAX, PAGE_BYTES);
     // A volume that compresses would get through zeros at any rate.
     const words = new Uint16Array(pages.buffer, pages.byteOffset, pages.length / 2);
     for (let at = 0; at < words.length; at++) words[at] = random.below(0x10000);
@@ -92,8 +91,8 @@ export class VolumeTrial {
     const plannedMs = clock.monotonicMs();
     const endMs = plannedMs + TRIAL_MS_MAX;
     const run = { file, pages, endMs, plannedMs, dueBytes, dueRequests, pendingBytes: 0, pendingRequests: 0 };
-    const writers = Array.from({ length: WRITERS }, (_, index) => this.#write(run, index * WRITE_BYTES_MAX));
-    for (const outcome of await Promise.allSettled(writers)) if (outcome.status === "rejected") throw outcome.reason;
+    const writers = Array.from({ length: WRITERS }, (_, index) => this.#write(run, index * REQUEST_BYTES_MAX));
+    await allOf(writers);
   }
 
   async #write(run: Run, position: number): Promise<void> {
@@ -123,7 +122,7 @@ export class VolumeTrial {
     const bytes = run.dueBytes - done.bytes - run.pendingBytes;
     const requests = run.dueRequests - done.requests - run.pendingRequests;
     if (bytes < PAGE_BYTES && requests < 1) return 0;
-    const size = Math.min(bytes / Math.max(1, requests), WRITE_MS_MAX * target.bytesPerMs, WRITE_BYTES_MAX);
+    const size = Math.min(bytes / Math.max(1, requests), WRITE_MS_MAX * target.bytesPerMs, REQUEST_BYTES_MAX);
     return Math.max(1, Math.floor(size / PAGE_BYTES)) * PAGE_BYTES;
   }
 }

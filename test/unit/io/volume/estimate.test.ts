@@ -17,7 +17,7 @@ function device(limits = GP3) {
       const writes = Array.from({ length: depth }, () => {
         paid.bytesMs = Math.max(paid.bytesMs, time.nowMs - 100) + bytes / limits.bytesPerMs;
         paid.requestsMs = Math.max(paid.requestsMs, time.nowMs - 100) + work.requests / limits.requestsPerMs;
-        return [volume.begin(), Math.max(time.nowMs, paid.bytesMs, paid.requestsMs) + limits.latencyMs] as const;
+        return [volume.begin(work), Math.max(time.nowMs, paid.bytesMs, paid.requestsMs) + limits.latencyMs] as const;
       });
       for (const [beganMs, endedMs] of writes) {
         time.nowMs = endedMs;
@@ -43,7 +43,7 @@ test("one write after another, within the budgets, is bound by latency", () => {
 test("a slow event loop does not pass for a busy volume", () => {
   const { time, volume } = device();
   for (let turn = 0; turn < 200; turn++) {
-    const beganMs = volume.begin();
+    const beganMs = volume.begin(transferOf(256 * KIB));
     time.nowMs += 25;
     volume.end(beganMs, transferOf(256 * KIB), 1);
   }
@@ -70,9 +70,26 @@ test("requests of middle size are scarce once the volume has shown that it moves
   expect(write(6_000, 48 * KIB, 8).bound).toBe("requests");
 });
 
+test("small writes that queue behind a large one do not pass for all that the volume can do", () => {
+  const { time, volume } = device();
+  const [large, small] = [transferOf(128 << 20), transferOf(4 * KIB)];
+  for (let turn = 0; turn < 5; turn++) {
+    const beganMs = volume.begin(large);
+    while (time.nowMs < beganMs + large.bytes / GP3.bytesPerMs) {
+      const smallBeganMs = volume.begin(small);
+      time.nowMs += 32;
+      volume.end(smallBeganMs, small);
+    }
+    time.nowMs += 1;
+    volume.end(beganMs, large);
+  }
+  expect(volume.estimate.requestsLimit).toBeNull();
+  expect(volume.estimate.bytesLimit!.perMs / GP3.bytesPerMs).toBeWithin(0.95, 1.25);
+});
+
 test("a single stall is no limit", () => {
   const { time, volume, write } = device();
-  const beganMs = volume.begin();
+  const beganMs = volume.begin(transferOf(256 * KIB));
   time.nowMs += 5_000;
   volume.end(beganMs, transferOf(256 * KIB));
   for (let window = 0; window < 20; window++) expect(write(100, 256 * KIB, 1, 5).bytesLimit).toBeNull();
