@@ -70,8 +70,8 @@ export const JOURNAL_DEFAULTS: JournalSettings = {
   sweepMs: 200,
 };
 
-/** Joint commits come from an embedded database, whose journal should stay as small as SQLite's. */
-const JOINT_FILE_BYTES = 8 << 20;
+/** It takes the largest block. An embedded database's journal stays this short, like SQLite's. */
+const SHORT_FILE_BYTES = 8 << 20;
 
 export interface JournalOptions {
   readonly disk: Disk;
@@ -353,7 +353,7 @@ export class Journal implements Syncer {
       count++;
     }
     const pair = this.#pair;
-    if (pair?.takes(pagesUpTo(bytes), this.#settings.fileBytes) !== true) {
+    if (pair?.takes(pagesUpTo(bytes), this.#turnBytes(pair, pagesUpTo(bytes))) !== true) {
       const refuse = (error: Error): void => this.#notJournaled(this.#waiting.splice(0), error);
       return void this.#tasks.push(() => this.#makeRoom().catch(refuse));
     }
@@ -369,6 +369,13 @@ export class Journal implements Syncer {
       this.#spentBytes += 2 * (tail.to - tail.from);
     }
     this.#upkeep.noteUse(pair);
+  }
+
+  /** On a distant volume, a block that makes its file grow saves no latency. So a few logs reuse short files. */
+  #turnBytes({ current }: JournalPair, blockBytes: number): number {
+    const { fileBytes } = this.#settings;
+    if (!current.growsWith(blockBytes) || !this.#volume.isDistant) return fileBytes;
+    return Math.min(fileBytes, Math.max(1, current.logs.size) * SHORT_FILE_BYTES);
   }
 
   /** Who hears of it may want the next sync, which begins at once: answers are sent meanwhile. */
@@ -389,7 +396,7 @@ export class Journal implements Syncer {
     if (this.#isClosed) throw this.#closedError();
     const entryBytes = entries.reduce((sum, { tail }) => sum + roomForEntry(tail.to - tail.from), 0);
     const bytes = Math.min(this.#blockBytesMax, pagesUpTo(BLOCK_HEADER_BYTES + entryBytes));
-    if (this.#pair?.takes(bytes, Math.min(JOINT_FILE_BYTES, this.#settings.fileBytes)) !== true) await this.#makeRoom();
+    if (this.#pair?.takes(bytes, Math.min(SHORT_FILE_BYTES, this.#settings.fileBytes)) !== true) await this.#makeRoom();
     const file = this.#pair!.current;
     const reserving = file.reserve(bytes);
     if (reserving instanceof Promise) await reserving;
