@@ -8,6 +8,8 @@ import type { BrokerImage } from "../metadata/image.ts";
 const WEAK_FACTOR = 1.5;
 /** Their writes must also queue less than its own do. On a shared device, or at a similar limit, they do not. */
 const OVERDUE_FACTOR = 0.75;
+/** A volume that is saturated itself reports a shorter average, so it counts only from this multiple on. */
+const SATURATED_FACTOR = 2;
 /** A trial asks for more than that, because the rates fluctuate. */
 const TRIAL_FACTOR = 1.75;
 /** It is no longer weak if the other volumes are saturated below this multiple. */
@@ -123,9 +125,10 @@ export class WeakVolumes {
   }
 
   #witnessesOf(suspect: Suspect): Report[] {
-    const hasRoom = ({ isSaturated, overdueShare }: Report): boolean =>
-      !isSaturated && overdueShare <= OVERDUE_FACTOR * suspect.overdueShare;
-    return [...this.#reports.values()].filter(hasRoom);
+    const doesBetter = ({ bytesPerMs, isSaturated, overdueShare }: Report): boolean =>
+      overdueShare <= OVERDUE_FACTOR * suspect.overdueShare &&
+      (!isSaturated || bytesPerMs >= SATURATED_FACTOR * suspect.limit.bytesPerMs);
+    return [...this.#reports.values()].filter(doesBetter);
   }
 
   /** The brokers, including the suspect, whose volumes are seen to do no better. */

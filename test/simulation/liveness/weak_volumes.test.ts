@@ -7,8 +7,8 @@ import { Ward } from "./ward.ts";
 
 const MODERATE_LOAD = 1.1 * WEAK;
 
-function started(load: number, isOnController = false) {
-  const ward = new Ward({ ...SCALED, seed: 1 });
+function started(load: number, isOnController = false, seed = 1) {
+  const ward = new Ward({ ...SCALED, seed });
   const victim = ward.cluster.nodes.find((node) => (node === ward.cluster.active) === isOnController)!;
   loadVolumes(ward, [GP3, GP3, GP3], load);
   ward.advance(3_000);
@@ -65,6 +65,20 @@ test("with acks=1, a leader on a weak volume hands over and loses nothing, and t
   expect(Buffer.concat(page).toString()).toContain(`sick_broker{broker="${victim.id}",symptom="weak_volume"} 1`);
   expect(ward.lostValues()).toEqual([]);
 }, 120_000);
+
+test.each([2, 4, 5])(
+  "volumes that carry a weak leader's load twice over count against it while they are full: seed %d",
+  (seed) => {
+    using _stalls = scaledStalls();
+    const { victim, ward } = started(2 * WEAK, false, seed);
+    ward.load.acks = 1;
+    ward.advance(1_000);
+    victim.throttleVolume(WEAK);
+    ward.advance(8_000);
+    expect(ward.partitions.map(({ leader }) => leader)).not.toContain(victim.id);
+  },
+  120_000,
+);
 
 test.each([
   ["equal volumes", [WEAK, WEAK, WEAK], 30_000],
