@@ -1,5 +1,6 @@
 /** A fetch offset acknowledges all records below it, so a follower must fsync them first, whatever their origin. */
 import { expect, test } from "bun:test";
+import { UNKNOWN_VOLUME } from "../../../engine/io/volume/estimate.ts";
 import { CONTROLLER } from "../cluster.ts";
 import { ClusterHarness } from "../cluster_harness.ts";
 
@@ -34,4 +35,25 @@ test("a leader commits nothing that a follower has failed to sync", () => {
   expect<number>(replicaAt(2).log.logEndOffset).toBe(2);
   harness.until(() => harness.partition("t").isr.length === 1 || replicaAt(1).highWatermark === 2);
   expect<number>(replicaAt(1).highWatermark).toBe(1);
+});
+
+test.each([
+  ["has room fetches ahead of its fsyncs", 0, true],
+  ["queues waits for its fsyncs", 1, false],
+])("a lagging follower whose volume %s", (_, queuedWindows, isAhead) => {
+  const properties = { "flush.mode": "commit", "replica.fetch.max.bytes": "400" };
+  const harness = new ClusterHarness(1, 3, properties);
+  harness.createTopic("t", [[1, 2, 3]], { "min.insync.replicas": "2" });
+  const follower = harness.node(3);
+  harness.world.wait(follower.stop());
+  for (let count = 0; count < 60; count++) harness.produce("t", "x".repeat(400));
+  void follower.start();
+  const log = () => follower.store?.partitions.openedAt("t", 0)?.log;
+  harness.until(() => (log()?.logEndOffset ?? 0) >= 3);
+  Object.defineProperty(follower.disk.volume, "estimate", { value: { ...UNKNOWN_VOLUME, queuedWindows } });
+  follower.stallDisk(2_000);
+  const [fromOffset, endMs] = [log()!.logEndOffset, harness.world.time.nowMs + 1_500];
+  harness.until(() => harness.world.time.nowMs >= endMs);
+  expect(log()!.logEndOffset - fromOffset > 10).toBe(isAhead);
+  harness.until(() => log()!.syncedOffset === 60);
 });
