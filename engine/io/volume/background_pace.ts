@@ -28,6 +28,8 @@ export interface EndedStep extends VolumeWork {
 /** The slower network volumes move it in 2 ms. */
 const STEP_BYTES_MIN = REQUEST_BYTES_MAX;
 const STEP_BYTES_MAX = 4 << 20;
+/** A longer latency was probably measured behind a queue, which large steps would lengthen. */
+const LATENCY_MS_MAX = 5;
 
 export const FIRST_PACE: Pace = { bytesPerMs: 32 * 1024, overheadMs: 0, lateSteps: 0, writtenPerMs: 0, endMs: 0 };
 
@@ -72,7 +74,7 @@ export function guaranteedRate(pace: Pace, estimate: VolumeEstimate, nowMs: numb
 
 /** One step is in flight, so it is as large as it takes to reach the rate at the volume's latency. */
 export function stepBytesOf(bytesPerMs: number, latencyMs: number, trips: number): number {
-  const bytes = Math.floor((bytesPerMs * latencyMs * trips) / PAGE_BYTES) * PAGE_BYTES;
+  const bytes = Math.floor((bytesPerMs * Math.min(latencyMs, LATENCY_MS_MAX) * trips) / PAGE_BYTES) * PAGE_BYTES;
   return Math.min(STEP_BYTES_MAX, Math.max(STEP_BYTES_MIN, bytes));
 }
 

@@ -9,6 +9,8 @@ export interface VolumeWindow {
   /** For so long at least one was in flight, and for so long at least one was overdue. */
   readonly busyMs: number;
   readonly overdueMs: number;
+  /** Of that, small fsyncs queued for commits of the file system that each took their usual time. */
+  readonly commitQueueMs: number;
   readonly bytes: number;
   readonly requests: number;
   /** Of those that are still in flight. */
@@ -32,6 +34,8 @@ export interface Limit {
 }
 
 export interface VolumeEstimate {
+  /** The end of the last window. It gets old only while no fsync in flight ends. */
+  readonly endMs: number;
   /** Of one small write to the idle volume. 0: unknown. */
   readonly latencyMs: number;
   /** False: it is that of fsyncs, which may have been several writes or none. */
@@ -60,6 +64,7 @@ export interface VolumeEstimate {
 const NO_RATES: Rates = { bytesPerMs: 0, requestsPerMs: 0 };
 
 export const UNKNOWN_VOLUME: VolumeEstimate = {
+  endMs: 0,
   latencyMs: 0,
   knowsLatency: false,
   isDistant: false,
@@ -93,6 +98,8 @@ const QUEUED_MS_MIN = 300;
 const QUEUED_MS_MAX = 3_000;
 /** The bytes in flight are missing from that average, so they may be only this share of it. */
 const UNCOUNTED_SHARE = 0.1;
+/** From this share of the overdue time on, the file system is the bound, as when many partitions are created. */
+const COMMIT_QUEUE_SHARE = 0.25;
 /** No volume runs out of bytes with requests as small as the one, or out of requests with the other. */
 const SMALL_REQUEST_BYTES = 16 * 1024;
 const LARGE_REQUEST_BYTES = 128 * 1024;
@@ -118,6 +125,7 @@ export function nextEstimate(before: VolumeEstimate, window: VolumeWindow): Volu
   const latency = nextLatency(before, window);
   const kept = Math.exp(-lengthMs / PEAK_MS);
   const next: VolumeEstimate = {
+    endMs,
     ...latency,
     isDistant: latency.latencyMs >= (before.isDistant ? NEAR_BELOW_MS : DISTANT_FROM_MS),
     bytesLimit: checked(before.bytesLimit, load.bytesPerMs, isOverdue, endMs),
@@ -136,9 +144,11 @@ export function nextEstimate(before: VolumeEstimate, window: VolumeWindow): Volu
   };
   if (queuedMs < QUEUED_MS_MIN || overdueShare < QUEUED_SHARE) return { ...next, bound: boundOf(next, endMs) };
   // Without the large write that they queue behind, a few small ones would pass for all that the volume can do.
-  const isTelling = window.runningBytes <= UNCOUNTED_SHARE * queued.bytesPerMs * queuedMs;
-  const limited = isTelling ? atLimit(next, endMs) : { ...next, bound: before.bound ?? "bytes" };
-  return { ...limited, queuedWindows: before.queuedWindows + 1 };
+  const isCounted = window.runningBytes <= UNCOUNTED_SHARE * queued.bytesPerMs * queuedMs;
+  const queuedWindows = before.queuedWindows + 1;
+  const isVolumeQueue = overdueMs > 0 && window.commitQueueMs <= COMMIT_QUEUE_SHARE * overdueMs;
+  if (!isVolumeQueue) return { ...next, queuedWindows, bound: boundOf(next, endMs) };
+  return { ...(isCounted ? atLimit(next, endMs) : { ...next, bound: "bytes" }), queuedWindows };
 }
 
 /** Whether no write has had to queue lately. */

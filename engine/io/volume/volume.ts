@@ -66,6 +66,7 @@ export class Volume {
   #window = emptyWindow();
   #windowStartMs: number;
   #endedMs = -Infinity;
+  #committedMs = -Infinity;
   #overdueUntilMs = -Infinity;
   #running = 0;
   #runningBytes = 0;
@@ -106,11 +107,15 @@ export class Volume {
     this.done.requests += requests;
     window.bytes += bytes;
     window.requests += requests;
-    const overdueMs = tookMs - dueMsOf(work, this.#estimate);
-    if (overdueMs > 0) {
-      window.overdueMs += Math.min(overdueMs, nowMs - this.#overdueUntilMs);
+    const dueMs = dueMsOf(work, this.#estimate);
+    if (tookMs > dueMs) {
+      const overdueMs = Math.min(tookMs - dueMs, nowMs - this.#overdueUntilMs);
+      const isInLine = trips > 1 && bytes <= SMALL_BYTES_MAX && nowMs - this.#committedMs <= dueMs;
+      window.overdueMs += overdueMs;
+      if (isInLine) window.commitQueueMs += overdueMs;
       this.#overdueUntilMs = nowMs;
     }
+    if (trips > 1) this.#committedMs = nowMs;
     if (trips === 1 && work.mayBeDone !== true) window.quickestWriteMs = Math.min(window.quickestWriteMs, tookMs);
     window.quickestMs = Math.min(window.quickestMs, tookMs);
     window.hadLoneWrite ||= !this.#hasOverlap && bytes <= SMALL_BYTES_MAX;
@@ -139,6 +144,7 @@ function emptyWindow(): OpenWindow {
   return {
     busyMs: 0,
     overdueMs: 0,
+    commitQueueMs: 0,
     bytes: 0,
     requests: 0,
     quickestWriteMs: Infinity,

@@ -1,7 +1,7 @@
 /** What a Volume concludes from a model of a cloud volume: one latency, and budgets of bytes and requests. */
 import { expect, test } from "bun:test";
 import { budgetOf } from "../../../../engine/io/volume/estimate.ts";
-import { Volume, transferOf } from "../../../../engine/io/volume/volume.ts";
+import { Volume, commitOf, transferOf } from "../../../../engine/io/volume/volume.ts";
 
 const KIB = 1024;
 const GP3 = { latencyMs: 1, bytesPerMs: 131_000, requestsPerMs: 3 };
@@ -85,6 +85,19 @@ test("small writes that queue behind a large one do not pass for all that the vo
   }
   expect(volume.estimate.requestsLimit).toBeNull();
   expect(volume.estimate.bytesLimit!.perMs / GP3.bytesPerMs).toBeWithin(0.95, 1.25);
+});
+
+test.each([
+  ["the file system commits one after another", 4.8, null],
+  ["each waits for a throttle", 20, "requests"],
+] as const)("the fsyncs of 200 new partitions, when %s", (_, intervalMs, bound) => {
+  const { time, volume } = device();
+  const work = commitOf([43]);
+  for (const beganMs of Array.from({ length: 200 }, () => volume.begin(work))) {
+    time.nowMs += intervalMs;
+    volume.end(beganMs, work);
+  }
+  expect(volume.estimate.requestsLimit === null ? null : volume.estimate.bound).toBe(bound);
 });
 
 test("a single stall is no limit", () => {

@@ -28,6 +28,15 @@ function metricsOf(estimate: VolumeEstimate): Record<string, number> {
   );
 }
 
+test("a volume that has completed nothing for seconds has no load", () => {
+  const light = { ...FULL, bound: null, busyShare: 0.1 };
+  expect(reportOf(light, 8_000)).toMatchObject({ bound: "latency", bytesPerSecond: 0, requestsPerSecond: 0 });
+});
+
+test("writes that queue are not bound by latency, even before the limit is known", () => {
+  expect(reportOf({ ...FULL, bytesLimit: null, queuedWindows: 1 }, 0).bound).toBe("bytes");
+});
+
 test("the metrics name the bound, and have only the limit that was measured", () => {
   expect(metricsOf(FULL)).toEqual({
     "boundby=bytes": 1,
