@@ -10,7 +10,8 @@ import { systemDisk } from "../../io/system/disk_system.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { brokerLines, nodeDirectories, withBackups } from "./backup_tools.ts";
 import type { Command, Flags, Terminal } from "../../tools/shell/command.ts";
-import { DIRECTORIES_FLAG } from "../data/data_directories.ts";
+import { DIRECTORIES_FLAG, brokerDirectories } from "../data/data_directories.ts";
+import { outdatedTexts } from "../data/directory_ages.ts";
 import { warningLine } from "../../tools/shell/error_line.ts";
 import { cellText, tableText } from "../../tools/shell/table.ts";
 import { RemoteVerifier } from "../../tools/backup/verify_remote.ts";
@@ -55,7 +56,10 @@ async function backUp(flags: Flags, positionals: readonly string[], terminal: Te
   if (takesOver && !flags.has("keep")) throw new UsageError("--take-over needs --keep");
   const options = { isFull: flags.switch("full"), keep: flags.number("keep", 1) ?? Infinity, takesOver };
   const dirs = nodeDirectories("backup", flags, positionals.slice(0, -1), target);
-  const node = new LiveNode(systemDisk({ readOnly: true }), dirs);
+  const disk = systemDisk({ readOnly: true });
+  const node = new LiveNode(disk, dirs);
+  const [outdated] = outdatedTexts(disk, brokerDirectories(disk, dirs));
+  if (outdated !== undefined) throw new UsageError(`No backup was made: ${outdated}`);
   // Only a deletion needs the store, which may take credentials that a backup otherwise does without.
   const unstoredOf = async (manifest: Manifest) =>
     flags.has("keep")

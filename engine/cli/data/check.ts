@@ -12,7 +12,7 @@ import { DIRECTORIES, DIRECTORIES_FLAG, brokerDirectories, namedDirectories } fr
 import { Progress } from "../../tools/shell/progress.ts";
 import { missingBrokerProblems } from "../../tools/salvage/missing_brokers.ts";
 import { removalProblems } from "../../tools/salvage/removed_partitions.ts";
-import { strangeSlotTexts } from "./strange_slots.ts";
+import { machineFaultTexts } from "./strange_slots.ts";
 
 /** `millrace check`: everything in a data directory read and verified. */
 export const checkCommand: Command = {
@@ -38,8 +38,9 @@ function check(flags: Flags, positionals: readonly string[], terminal: Terminal)
     if (!disk.isDirectory(resolve(given))) throw new UsageError(`${given}: there is no such directory`);
   }
   const brokers = brokerDirectories(disk, named);
-  const ofMachine = missingBrokerProblems(disk, brokers.map((dirs) => dirs.map((given) => resolve(given))));
-  for (const message of strangeSlotTexts(disk, brokers.map(([dir]) => resolve(dir!)))) {
+  const resolved = brokers.map((dirs) => dirs.map((given) => resolve(given)));
+  const ofMachine = missingBrokerProblems(disk, resolved);
+  for (const message of machineFaultTexts(disk, resolved)) {
     ofMachine.push({ severity: "error", path: resolve(brokers[0]![0]!), message });
   }
   const areSound = brokers.flatMap((ofBroker) => {

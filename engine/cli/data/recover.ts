@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 import { SystemClock } from "../../io/clock.ts";
 import { NativeCodecs } from "../../io/codecs/compression.ts";
-import type { DiskLookup } from "../../io/disk.ts";
+import type { Disk, DiskLookup } from "../../io/disk.ts";
 import { systemDisk } from "../../io/system/disk_system.ts";
 import { SILENT_LOGGER } from "../../io/logger.ts";
 import { SystemRandom } from "../../io/random.ts";
@@ -16,6 +16,8 @@ import { recoverOrSurvey } from "../../tools/salvage/recover.ts";
 import type { DirectoryRecovery, Finding } from "../../tools/salvage/recover_directory.ts";
 import { Progress } from "../../tools/shell/progress.ts";
 import { findingLines, lossAcceptedBy } from "./accepted_loss.ts";
+import { forgetAges, outdatedTexts } from "./directory_ages.ts";
+import { refuseSharedLinks } from "./shared_links.ts";
 
 /** `millrace recover`: what a killed broker left in its journal goes to the files of the logs. */
 export const recoverCommand: Command = {
@@ -45,12 +47,27 @@ function recover(flags: Flags, positionals: readonly string[], terminal: Termina
   const brokers = brokerDirectories(disk, named);
   for (const given of brokers.flat()) checkFormatted(disk, given);
   const resolved = brokers.map((dirs) => dirs.map((given) => resolve(given)));
+  for (const dir of resolved.flat()) refuseSharedLinks(dir);
   const accepted = lossAcceptedBy(flags, disk, resolved);
   const findings = brokers.flatMap((dirs, at) =>
     dirs.flatMap((dir) => recoverOne(dir, { nodeDirs: resolved[at]!, acceptsLoss: accepted[at]! }, flags, terminal)));
   const missing = missingBrokerProblems(disk, resolved);
   for (const { message, path } of missing) terminal.error(`${path}: ${message}\n`);
-  return Promise.resolve(missing.length > 0 || findings.some(({ salvaged }) => salvaged === null) ? 1 : 0);
+  const isWhole = recoverAges(disk, resolved, flags, terminal) && missing.length === 0;
+  return Promise.resolve(!isWhole || findings.some(({ salvaged }) => salvaged === null) ? 1 : 0);
+}
+
+/** Returns whether the machine's directories now count as being of one age. */
+function recoverAges(disk: Disk, brokers: readonly (readonly string[])[], flags: Flags, terminal: Terminal): boolean {
+  const outdated = outdatedTexts(disk, brokers);
+  if (outdated.length === 0) return true;
+  if (!flags.switch("accept-loss") || flags.list("partition").length > 0) {
+    for (const text of outdated) terminal.error(`${text}\n`);
+    return false;
+  }
+  forgetAges(systemDisk({ readOnly: false }), brokers.flat());
+  terminal.error(`${brokers[0]![0]}: its brokers' directories are accepted as they are, although their ages differ\n`);
+  return true;
 }
 
 function recoverOne(

@@ -1,14 +1,24 @@
-/** Finds directories among a machine's further brokers that are copies, or belong to another machine. */
+/** Finds directories among a machine's further brokers that are copies, outdated, or of another machine. */
 import { DataDirectoryError } from "../../core/model/errors.ts";
 import type { Disk } from "../../io/disk.ts";
 import { readMemberState } from "../../node/member_state_file.ts";
 import { META_PROPERTIES_FILE, parseMetaProperties } from "../../storage/directory/meta_properties.ts";
+import { outdatedTexts } from "./directory_ages.ts";
+import { sharedLinkTexts } from "./shared_links.ts";
+
+/** Why these directories must not be served together. `brokers` has those of each broker, the first's first. */
+export function machineFaultTexts(disk: Disk, brokers: readonly (readonly string[])[]): string[] {
+  const metadataDirs = brokers.map(([dir]) => dir!);
+  const strange = [...brokers.flat().flatMap(sharedLinkTexts), ...strangeSlotTexts(disk, metadataDirs)];
+  // A directory that does not belong here has no age to compare.
+  return strange.length > 0 ? strange : outdatedTexts(disk, brokers);
+}
 
 /**
  * `dirs` has the metadata directory of each broker, the first's first. Such a directory would take its original's place
  * in the cluster, and its older records would replace the original's. Damaged files are left to whoever opens them.
  */
-export function strangeSlotTexts(disk: Disk, dirs: readonly string[]): string[] {
+function strangeSlotTexts(disk: Disk, dirs: readonly string[]): string[] {
   const found = dirs.map((dir) => {
     const meta = parseMetaProperties(disk.readAll(`${dir}/${META_PROPERTIES_FILE}`) ?? new Uint8Array(0));
     return meta.ok ? { ...meta.value, dir } : null;

@@ -24,6 +24,7 @@ import type * as StoredUsers from "../../tools/images/stored_users.ts";
 import type * as ZooSources from "../../tools/images/zoo_sources.ts";
 import type { Flags } from "../../tools/shell/command.ts";
 import type { ZooService } from "../../zookeeper/zoo_cfg.ts";
+import { noteLinks, refuseSharedLinks } from "../data/shared_links.ts";
 import type * as ClusterFlags from "./cluster_flags.ts";
 import { warnOfMissingCodecs } from "./codec_check.ts";
 import type * as DeclaredTopics from "./declared_topics.ts";
@@ -92,6 +93,9 @@ export interface NodeOwner {
 export async function serveNode(plan: NodePlan, platform: Platform, log: NodeLog, owner: NodeOwner): Promise<number> {
   const { config, flags, scramUsers, topics } = plan;
   const { lines, logger, settings } = log;
+  for (const dir of [config.dataDirectory ?? DEFAULT_DIRECTORY, ...config.dataDirectories.slice(1)]) {
+    refuseSharedLinks(resolve(dir));
+  }
   const start = { flags, config, logger, net: platform.netOf("broker") };
   const hasZnodes = flags.has("zookeeper-port") || flags.has("zookeeper-config");
   const zoo = hasZnodes ? loadZooKeeperPort().planZnodes(flags, config, platform, lines) : null;
@@ -162,6 +166,7 @@ async function serveAs(config: BrokerConfig, run: Run, joinGraceMs = 0): Promise
   const options = { ...nodeOptions(config, dirs, run, joinGraceMs), ...status.starting(config) };
   const node = await startNode(platform, run.zoo === null ? options : { ...options, znodes: run.zoo });
   if (isSecured(run.start.config)) markSecured(dirs[0], (text) => logger.warn(text));
+  for (const dir of dirs) noteLinks(dir, (text) => logger.warn(text));
   const znodes = run.zoo === null ? null : loadZooKeeperPort().reportOn(node.znodes!, run.zoo);
   const { broker, registry } = node;
   // A node that reopens its store for a second one keeps the URL that it printed.

@@ -132,5 +132,11 @@ export const REMOTE_OWNER_FILE = "millrace.remote";
 /** See cli/serve/secured_directory.ts. Kafka ignores a file of this name. */
 export const SECURED_FILE = "millrace.secured";
 
+/** See cli/data/directory_ages.ts. Kafka ignores a file of this name. */
+export const AGE_FILE = "millrace.age";
+
+/** See cli/data/shared_links.ts. Kafka ignores a file of this name. */
+export const LINKS_FILE = "millrace.links";
+
 /** Where the data is when neither --dir nor log.dirs names a directory. */
 export const DEFAULT_DIRECTORY = "./data";

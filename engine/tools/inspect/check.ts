@@ -30,10 +30,12 @@ import {
   CLEAN_SHUTDOWN_FILE, formatCleanShutdown, parseCleanShutdown,
 } from "../../storage/directory/clean_shutdown.ts";
 import {
+  AGE_FILE,
   CRASH_NOTE_FILE,
   JOURNAL_DIRECTORY,
   KEPT_JOURNAL_PREFIX,
   KEY_INDEX_FILE,
+  LINKS_FILE,
   LOCK_FILE,
   LOST_AND_FOUND,
   METADATA_LOG_DIRECTORY,
@@ -406,6 +408,8 @@ const ROOT_FILES: ReadonlySet<string> = new Set([
   RESERVE_FILE,
   SECURED_FILE,
   TRIAL_FILE,
+  AGE_FILE,
+  LINKS_FILE,
   PURGED_FILE,
   FRONTS_FILE,
   CLOCK_NOTE_FILE,

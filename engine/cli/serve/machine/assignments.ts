@@ -1,9 +1,12 @@
 /** Builds what the supervisor hands each of its brokers at a start. */
+import type { MetadataImage } from "../../../cluster/metadata/image.ts";
 import type { BrokerConfig } from "../../../core/config/broker_config.ts";
 import { formatHostAndPort } from "../../../core/config/listener.ts";
 import { FIRST_SLOT } from "../../../core/config/machine_config.ts";
 import type { HostAndPort } from "../../../core/config/member_config.ts";
 import { UsageError } from "../../../core/model/errors.ts";
+import type { Listener, Net } from "../../../io/net.ts";
+import { systemDisk } from "../../../io/system/disk_system.ts";
 import { releaseVersion } from "../../../io/system/version.ts";
 import { configWith } from "../../../node/member_settings.ts";
 import type { Properties } from "../../../node/member_state.ts";
@@ -14,6 +17,8 @@ import { LOG_FLAGS } from "../log_flags.ts";
 import type { NodeLog } from "../node_log.ts";
 import { FIRST_NODE_FLAG } from "../node_start.ts";
 import type { NodePlan } from "../serve_node.ts";
+import { checkNewDirectory, holdPorts, isNewBroker } from "./added_slots.ts";
+import { configOf } from "./assigned_config.ts";
 import type { MachinePlan } from "./machine_plan.ts";
 import type { Assignment, FirstPlace } from "./messages.ts";
 import { checkSlotPorts, firstAddress, furtherProperties } from "./slot_properties.ts";
@@ -55,6 +60,19 @@ export class Assignments {
     throw new UsageError(`the first broker's data is from before broker ${orphan} was added: ${advice}`);
   }
 
+  /**
+   * For a slot without data: throws UsageError or DataDirectoryError if it cannot get a broker. Returns the ports that
+   * it holds for it. `image` is the first broker's stored metadata.
+   */
+  reserve(slot: number, place: FirstPlace, image: MetadataImage | null, net: Net): Listener[] {
+    const { files, replace, slots } = this.#settings.machine;
+    const config = configOf(this.further(slot, place));
+    if (image !== null && replace.added === undefined && !isNewBroker(image, config)) return [];
+    const others = slots.filter((other) => other !== slot).flatMap((other) => files.dirsOf(other));
+    for (const dir of files.dirsOf(slot)) checkNewDirectory(systemDisk({ readOnly: false }), dir, others);
+    return holdPorts(net, config);
+  }
+
   firstAddress(place: FirstPlace): HostAndPort {
     return firstAddress(this.#settings.node.config, place);
   }
@@ -82,6 +100,8 @@ export class Assignments {
   further(slot: number, place: FirstPlace): Assignment {
     const { machine, node, properties } = this.#settings;
     const { host, port } = this.firstAddress(place);
+    // Its disk may have been mounted since the service started.
+    machine.files.refuseFaults([slot]);
     const isNew = metaOf(slotDirectory(directoriesOf(node.config)[0], slot)) === null;
     return {
       ...this.#common(slot, [["controller.quorum.auto.grow.enable", String(place.isGrowing)]]),

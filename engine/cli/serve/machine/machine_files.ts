@@ -1,11 +1,14 @@
+import { FIRST_SLOT } from "../../../core/config/machine_config.ts";
 import type { HostAndPort } from "../../../core/config/member_config.ts";
-import { DataDirectoryError, DiskFault } from "../../../core/model/errors.ts";
+import { DataDirectoryError, DiskFault, UsageError } from "../../../core/model/errors.ts";
 import type { Disk } from "../../../io/disk.ts";
 import { systemDisk } from "../../../io/system/disk_system.ts";
 import { readMemberState } from "../../../node/member_state_file.ts";
 import { furtherSlots, slotDirectory } from "../../../storage/directory/machine_directory.ts";
-import { BROKERS_DIRECTORY } from "../../../storage/log/directory_names.ts";
+import { META_PROPERTIES_FILE } from "../../../storage/directory/meta_properties.ts";
+import { BROKERS_DIRECTORY, MEMBER_STATE_FILE, METADATA_LOG_DIRECTORY } from "../../../storage/log/directory_names.ts";
 import { metaOf } from "../../../tools/shell/node_directory.ts";
+import { machineFaultTexts } from "../../data/strange_slots.ts";
 import { emptySlot, removeIfEmpty } from "./slot_deletion.ts";
 
 const SPREAD_FILE = "spread-pending";
@@ -35,6 +38,24 @@ export class MachineFiles {
   slots(): number[] {
     const all = new Set(this.#dirs.flatMap((dir) => furtherSlots(this.#disk, dir)));
     return [...all].filter((slot) => !this.#isRemoved(slot)).sort((one, other) => one - other);
+  }
+
+  /** False if the slot has only somebody else's files. */
+  hasBroker(slot: number): boolean {
+    const names = [META_PROPERTIES_FILE, MEMBER_STATE_FILE, METADATA_LOG_DIRECTORY];
+    const isUsed = (dir: string): boolean => names.some((name) => this.#disk.exists(`${dir}/${name}`));
+    return unlessDamaged(() => this.dirsOf(slot).some(isUsed)) ?? true;
+  }
+
+  dirsOf(slot: number): string[] {
+    return this.#dirs.map((dir) => slotDirectory(dir, slot));
+  }
+
+  /** Throws UsageError if these further brokers must not run beside the first. */
+  refuseFaults(slots: readonly number[]): void {
+    const brokers = [FIRST_SLOT, ...slots].map((slot) => this.dirsOf(slot));
+    const [fault] = machineFaultTexts(this.#disk, brokers);
+    if (fault !== undefined) throw new UsageError(fault);
   }
 
   /** Null if the slot is empty or unreadable. */

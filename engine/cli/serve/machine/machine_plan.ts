@@ -4,9 +4,7 @@ import { FIRST_SLOT, autoBrokerCount } from "../../../core/config/machine_config
 import { clusterRole } from "../../../core/config/member_config.ts";
 import { UsageError } from "../../../core/model/errors.ts";
 import { processorShare } from "../../../io/machine_share.ts";
-import { systemDisk } from "../../../io/system/disk_system.ts";
 import { slotDirectory } from "../../../storage/directory/machine_directory.ts";
-import { strangeSlotTexts } from "../../data/strange_slots.ts";
 import type { Flags } from "../../../tools/shell/command.ts";
 import { directoriesOf, metaOf } from "../../../tools/shell/node_directory.ts";
 import { WHOLE_MACHINE } from "../node_start.ts";
@@ -43,11 +41,9 @@ export function planMachine(flags: Flags, config: BrokerConfig): MachinePlan | n
   if (config.text("machine.brokers") !== "1" || existing.length > 0) checkSettings(flags, config);
   const count = brokerCount(config.text("machine.brokers")!, processorShare(), lastSlot);
   if (count === 1 && existing.length === 0) return null;
-  const slotDirs = [FIRST_SLOT, ...existing].map((slot) => slotDirectory(dirs[0], slot));
-  const [strange] = strangeSlotTexts(systemDisk({ readOnly: true }), slotDirs);
-  if (strange !== undefined) throw new UsageError(strange);
+  files.refuseFaults(existing);
   const wanted = Array.from({ length: count }, (_, index) => FIRST_SLOT + index);
-  const added = wanted.filter((slot) => slot > FIRST_SLOT && !existing.includes(slot));
+  const added = wanted.filter((slot) => slot > FIRST_SLOT && !(existing.includes(slot) && files.hasBroker(slot)));
   const slots = [...wanted, ...existing.filter((slot) => slot > count)];
   return { count, slots, added, replace: planReplace(flags, dirs[0], existing, added), files };
 }

@@ -16,8 +16,10 @@ const OWN_SIGNAL_MS = 250;
 const POLL_MS = 5_000;
 const SILENT_POLLS_MAX = 12;
 
-/** What a listener advises, and what helps a further broker. */
-const [PORT_ADVICE, STEP_ADVICE] = ["choose another port with --port", "set another machine.port.step"];
+/** A listener's advice does not help a further broker. */
+export function withStepAdvice(reason: string): string {
+  return reason.replace("choose another port with --port", "set another machine.port.step");
+}
 
 export type BrokerState = "waiting" | "starting" | "serving" | "down" | "stopping" | "stopped" | "removed";
 
@@ -162,7 +164,7 @@ export class SupervisedBroker {
       const assignment = this.#options.assignment();
       this.#process = this.#options.spawn((message) => {
         if (message.kind !== "failed") return this.#receive(message);
-        reason = this.slot === FIRST_SLOT ? message.reason : message.reason.replace(PORT_ADVICE, STEP_ADVICE);
+        reason = this.slot === FIRST_SLOT ? message.reason : withStepAdvice(message.reason);
         this.isRetried ||= message.isDataGone;
       });
       this.#process.send({ kind: "start", assignment });

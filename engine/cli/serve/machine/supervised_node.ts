@@ -1,18 +1,13 @@
 /** The process of one broker under a supervisor. It prints no ready line and opens no health port. */
-import type { BrokerConfig } from "../../../core/config/broker_config.ts";
 import { UsageError } from "../../../core/model/errors.ts";
 import { ignore } from "../../../io/async/wait.ts";
 import { processorShare, shareMachine } from "../../../io/machine_share.ts";
 import { systemPlatform } from "../../../io/runtime/system_platform.ts";
 import { releaseVersion } from "../../../io/system/version.ts";
-import type { Properties } from "../../../node/member_state.ts";
-import { systemEnvironment } from "../../../tools/images/host_environment.ts";
-import { jaasFileProperties } from "../../../tools/images/jaas_file.ts";
 import { Flags } from "../../../tools/shell/command.ts";
 import type { Terminal } from "../../../tools/shell/command.ts";
 import { errorLine } from "../../../tools/shell/error_line.ts";
 import { isForPeople } from "../../../tools/shell/process.ts";
-import { parseServerProperties } from "../../../tools/shell/server_properties.ts";
 import { Signals } from "../../../tools/shell/signals.ts";
 import { openLog } from "../node_log.ts";
 import { DataGone } from "../node_start.ts";
@@ -21,6 +16,7 @@ import { addressesOf } from "../ready_lines.ts";
 import { serveNode } from "../serve_node.ts";
 import type { NodeOwner, ReadyNode } from "../serve_node.ts";
 import { keepPageAddress } from "../serve_page.ts";
+import { configOf } from "./assigned_config.ts";
 import type { Answers, Assignment, FromBroker, Question, ServingBroker, ToBroker } from "./messages.ts";
 import { placeOf } from "./slot_properties.ts";
 
@@ -86,24 +82,14 @@ function serveAssignment(
   log.settings.problems.push(...assignment.problems);
   // systemd signals all processes of a service at once, and the supervisor decides the order in which they stop.
   void new Signals(platform.clock).first.then((signal) => send({ kind: "signalled", signal }));
-  const configWith = (place: Properties): BrokerConfig =>
-    configOf(new Map([...assignment.properties, ...place, ...assignment.overrides]));
-  return serveNode({ ...assignment, flags, config: configWith(new Map()) }, platform, log, {
+  return serveNode({ ...assignment, flags, config: configOf(assignment) }, platform, log, {
     ...channel,
-    configWith,
+    configWith: (place) => configOf(assignment, place),
     placed: (config) => void send({ kind: "placed", place: placeOf(config, platform.hostName) }),
     ready: (ready) => void send({ kind: "ready", broker: described(ready) }),
     removed: ({ broker, nodeId }) =>
       void send({ kind: "removed", replicas: broker!.store.image.tally.replicasOn(nodeId) }),
   });
-}
-
-/** The supervisor has logged the warnings. */
-function configOf(properties: Properties): BrokerConfig {
-  const ofJaas = jaasFileProperties(properties, systemEnvironment(), ignore);
-  const { config, problems } = parseServerProperties(new Map([...properties, ...ofJaas]));
-  if (config === null) throw new UsageError(problems.join("; "));
-  return config;
 }
 
 function described({ node: { broker, nodeId }, page, text }: ReadyNode): ServingBroker {

@@ -1,4 +1,5 @@
 import { ConnectionLost } from "../../../cluster/client/connection_lost.ts";
+import type { MetadataImage } from "../../../cluster/metadata/image.ts";
 import { formatHostAndPort } from "../../../core/config/listener.ts";
 import { FIRST_SLOT } from "../../../core/config/machine_config.ts";
 import { DiskFault, KafkaError, UsageError } from "../../../core/model/errors.ts";
@@ -7,9 +8,13 @@ import { Lifetime } from "../../../io/async/lifetime.ts";
 import { spawnSelf } from "../../../io/bun/programs.ts";
 import { keepingAlive } from "../../../io/keep_alive.ts";
 import type { Platform } from "../../../io/platform.ts";
+import { systemDisk } from "../../../io/system/disk_system.ts";
+import { imageIn } from "../../../tools/salvage/stored_image.ts";
 import type { Terminal } from "../../../tools/shell/command.ts";
+import { isForPeople } from "../../../tools/shell/process.ts";
 import { Signals } from "../../../tools/shell/signals.ts";
 import { bytesText, counted } from "../../../tools/shell/units.ts";
+import { AgeStamps } from "../../data/directory_ages.ts";
 import { announce } from "../ready_lines.ts";
 import { serveStatus } from "../serve_health.ts";
 import type { HttpEndpoint } from "../serve_health.ts";
@@ -21,13 +26,15 @@ import { MachineStatus, nameOf } from "./machine_status.ts";
 import type { Machine } from "./machine_status.ts";
 import { SUPERVISED_VARIABLE } from "./messages.ts";
 import type { FirstPlace } from "./messages.ts";
-import { SupervisedBroker } from "./supervised_broker.ts";
+import { SupervisedBroker, withStepAdvice } from "./supervised_broker.ts";
 
 const RETRY_MS_MIN = 1_000;
 const RETRY_MS_MAX = 10_000;
 /** How long a broker may take to see that it is unregistered, or that its last replica has moved. */
 const REMOVAL_MS_MAX = 60_000;
 const METADATA_MS = 500;
+/** Snapshots of a running machine that are further apart than this are seen to differ. */
+const STAMP_MS = 30_000;
 /** Time for the last lines to reach standard error. */
 const EXIT_MS = 200;
 
@@ -73,6 +80,7 @@ class Supervisor implements Machine {
   readonly #options: SupervisorOptions;
   readonly #assignments: Assignments;
   readonly #lifetime: Lifetime;
+  readonly #ages: AgeStamps;
   readonly #placed = Promise.withResolvers<FirstPlace>();
   #place: FirstPlace | null = null;
 
@@ -81,6 +89,7 @@ class Supervisor implements Machine {
     this.#options = options;
     this.#assignments = new Assignments(options, options.places);
     this.#lifetime = new Lifetime(platform.clock);
+    this.#ages = new AgeStamps(platform.clock);
     this.brokers = machine.slots.map((slot) => {
       const broker: SupervisedBroker = new SupervisedBroker({
         slot,
@@ -123,10 +132,12 @@ class Supervisor implements Machine {
   async #start(): Promise<void> {
     const { added, count, files, slots } = this.#options.machine;
     const [first, ...further] = this.brokers as [SupervisedBroker, ...SupervisedBroker[]];
+    const image = added.length === 0 ? null : imageIn(systemDisk({ readOnly: true }), files.dirsOf(FIRST_SLOT));
     const firstStarted = this.#require(first);
     await Promise.race([this.#placed.promise, firstStarted]);
     if (this.#lifetime.isStopped) return;
     this.#assignments.check(this.#place!);
+    const releasePorts = this.#reserveAdded(image);
     const { controller } = this.#place!;
     const returning = further
       .filter(({ slot }) => !added.includes(slot))
@@ -138,11 +149,38 @@ class Supervisor implements Machine {
     await firstStarted;
     if (this.#lifetime.isStopped) return;
     if (files.hasRemovals) this.#tidy();
+    this.#lifetime.onStop(this.#options.platform.clock.every(STAMP_MS, () => void this.#stampAges()));
     // Also for a lower count: if the operator takes that back, the replicas have to return.
     if (added.length > 0 || slots.length > count) files.beginSpread();
     // In order, so that their IDs ascend with their slots.
-    for (const broker of further.filter(({ slot }) => added.includes(slot))) await this.#require(broker);
+    for (const broker of further.filter(({ slot }) => added.includes(slot))) {
+      releasePorts.get(broker.slot)!();
+      await this.#require(broker);
+    }
     await Promise.all(returning);
+    await this.#stampAges();
+  }
+
+  /** Throws UsageError unless all new brokers can start. Returns, by slot, how to release the ports held for them. */
+  #reserveAdded(image: MetadataImage | null): Map<number, () => void> {
+    const { machine, platform } = this.#options;
+    const reserve = (slot: number): (() => void) => {
+      try {
+        const held = this.#assignments.reserve(slot, this.#place!, image, platform.netOf("broker"));
+        const release = (): void => held.splice(0).forEach((listener) => listener.stop());
+        this.#lifetime.onStop(release);
+        return release;
+      } catch (error) {
+        if (!isForPeople(error)) throw error;
+        throw new UsageError(`broker ${slot} cannot start: ${withStepAdvice(error.message)}`, { cause: error });
+      }
+    };
+    return new Map(machine.added.map((slot) => [slot, reserve(slot)]));
+  }
+
+  #stampAges(brokers = this.brokers.filter(({ state }) => state === "serving")): Promise<void> {
+    const dirs = brokers.flatMap(({ slot }) => this.#options.machine.files.dirsOf(slot));
+    return brokers.length < 2 ? Promise.resolve() : this.#ages.advance(dirs);
   }
 
   async #require(broker: SupervisedBroker): Promise<void> {
@@ -242,6 +280,8 @@ class Supervisor implements Machine {
         await broker.start();
         continue;
       }
+      // A stamp that is under way would land in the emptied directory.
+      await this.#ages.advance([]);
       machine.files.remove(broker.slot);
       this.#tidy();
       this.brokers = this.brokers.filter((each) => each !== broker);
@@ -261,7 +301,11 @@ class Supervisor implements Machine {
     this.#lifetime.stop();
     for (const broker of this.brokers) broker.stopRestarting();
     const [first, ...further] = this.brokers;
-    const results = [...(await Promise.all(further.map((broker) => broker.stop(signal)))), await first!.stop(signal)];
+    const serving = this.brokers.filter(({ state }) => state === "serving");
+    const results = await Promise.all(further.map((broker) => broker.stop(signal)));
+    // While the first broker still holds the machine's lock.
+    await this.#stampAges(serving);
+    results.push(await first!.stop(signal));
     for (const { failure, serving, slot } of this.brokers) {
       if (failure === null || serving === null) continue;
       this.#options.log.logger.error("a broker did not shut down cleanly", { slot, reason: failure });

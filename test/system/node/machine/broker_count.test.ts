@@ -147,8 +147,11 @@ test(
     copyTo(first.dir);
     expect(await first.refusal(...first.flags(1))).toContain("belongs to the machine of node 1, and this is node 3");
     copyTo(`${second.dir}-older`);
-    const older = await second.refusal(...second.flags(2), "--set", `log.dirs=${second.dir}-older`);
-    expect(older).toContain("is from before broker 2 was added");
+    const older = () => second.refusal(...second.flags(2), "--set", `log.dirs=${second.dir}-older`);
+    expect(await older()).toContain(`${second.dir}-older is older than`);
+    // As the previous release leaves it.
+    rmSync(`${second.dir}-older/millrace.brokers/2/millrace.age`);
+    expect(await older()).toContain("is from before broker 2 was added");
   },
   TIMEOUT_MS,
 );
