@@ -11,6 +11,7 @@ import { ErrorCode } from "../../core/model/error_code.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { metadataRequest, metadataResponse } from "../../core/wire/api/03_metadata.ts";
 import { createTopicsRequest, createTopicsResponse } from "../../core/wire/api/19_create_topics.ts";
+import { SystemRandom } from "../../io/random.ts";
 import type { Command, Flags, Terminal } from "../../tools/shell/command.ts";
 import { CONNECTION_FLAGS, withCluster } from "../../tools/shell/connection_flags.ts";
 import { readServerConfig } from "../../tools/shell/server_properties.ts";
@@ -132,7 +133,8 @@ async function recover(target: Target, topic: StoredTopic): Promise<Result> {
         "the records that this cluster has not uploaded",
     );
   }
-  await notes.topic(topicId).write({ ...note, storeId, heir: undefined, recoveries });
+  const owned = { ...note, storeId, heir: undefined, recoveries };
+  await notes.handOver(topicId, owned, note.storeId, new SystemRandom().uuid());
   return { state: "recovered" };
 }
 

@@ -25,8 +25,8 @@ interface OwnSurvey extends Survey {
   readonly isOfOwner: boolean;
 }
 
-/** The number of task intervals between a leader's listings of its partition in the store. */
-const SURVEY_INTERVALS = 120;
+/** The number of task intervals between a leader's listings of its partition in the store, unless it is idle. */
+export const SURVEY_INTERVALS = 120;
 /** A read-only leader lists more often, because it cannot otherwise learn of the owner's deletions. */
 const READER_SURVEY_INTERVALS = 4;
 
@@ -53,6 +53,7 @@ export class RemoteHistory {
   /** What the store has, as far as this leader knows. */
   #note: PartitionNote | null = null;
   #firstOffset: Offset | undefined;
+  #isIdle = false;
   /** Saves the note unless the store has it. A leader does so before it uploads or deletes. */
   readonly saveNote = sharedRun(() => this.#saveNote());
 
@@ -111,7 +112,8 @@ export class RemoteHistory {
   }
 
   /** On the leader: completes the catalog from the store, and corrects a log start that is too low. */
-  async reconcile(): Promise<void> {
+  async reconcile(isIdle = false): Promise<void> {
+    this.#isIdle = isIdle;
     await this.#surveyIfDue();
     const { survey, view } = this;
     if (survey === null) return;
@@ -137,6 +139,7 @@ export class RemoteHistory {
     const isOfOwner = this.#owner().isOwner;
     if (last?.isOfOwner === isOfOwner) {
       const hasGap = gapsIn(last.list.finished, this.view, last.absent).length > 0;
+      if (this.#isIdle && isOfOwner && !hasGap) return;
       const usual = isOfOwner ? SURVEY_INTERVALS : READER_SURVEY_INTERVALS;
       if (clock.monotonicMs() - last.atMs < intervalMs * (hasGap ? 1 : usual)) return;
     }
@@ -190,6 +193,7 @@ export class RemoteHistory {
     const firstOffset = (this.#firstOffset ??= log.logStartOffset);
     const note = { firstOffset, logStartOffset: log.logStartOffset, dropped };
     if (isSameData(note, this.#note)) return;
+    await this.#owner().refresh();
     await this.#context.notes.partition(this.id).write(note);
     this.#note = note;
   }

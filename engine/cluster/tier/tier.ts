@@ -25,6 +25,7 @@ import { Job } from "./job.ts";
 import { Ownership } from "./ownership/ownership.ts";
 import { probeStore } from "./probe.ts";
 import { RemoteReader } from "./reads/remote_reader.ts";
+import { SURVEY_INTERVALS } from "./remote_history.ts";
 import { inGroups, listCopies } from "./objects/stored_segments.ts";
 import { LATER_RECORDS } from "./objects/survey.ts";
 import { TierContext } from "./tier_context.ts";
@@ -89,7 +90,7 @@ export class Tier {
   readonly #disabled: DisabledTopics;
   readonly #copiers: Semaphore;
   readonly #cleaners: Semaphore;
-  readonly #jobs: Readonly<Record<"own" | "probe" | "sweep" | "takeOver", Job>>;
+  readonly #jobs: Readonly<Record<"audit" | "own" | "probe" | "sweep" | "takeOver", Job>>;
   readonly #replicaJobs = new WeakMap<Partition, ReplicaJobs>();
   readonly #owners = new Map<Uuid, TopicOwner>();
   #scanned: { readonly image: MetadataImage; readonly topics: readonly TopicImage[] } | null = null;
@@ -123,9 +124,10 @@ export class Tier {
     this.#deleted = new DeletedTopics(context, catalog, this.#ownership, this.#disabled);
     this.emptyLeaders = new EmptyLeaders({ ...parts, context, catalog, downloads: this.#downloads });
     this.#jobs = {
+      audit: new Job(context, {}, async () => this.#audit()),
       own: new Job(context, {}, () => this.#ownership.poll()),
       probe: new Job(context, {}, () => probeStore(context)),
-      sweep: new Job(context, {}, () => this.#deleted.sweep()),
+      sweep: new Job(context, {}, () => this.#sweep()),
       takeOver: new Job(context, {}, () => this.#takeOverTopics()),
     };
   }
@@ -225,6 +227,23 @@ export class Tier {
     return owner;
   }
 
+  /** One listing serves all topics, and shows a note that has vanished. */
+  async #sweep(): Promise<void> {
+    const noted = new Set(await this.#context.notes.topicIds());
+    for (const [id, owner] of this.#owners) if (!noted.has(id)) owner.doubt();
+    await this.#deleted.sweep(noted);
+  }
+
+  /** Idle partitions take turns, so missing objects are found at a cost that does not grow with their number. */
+  #audit(): void {
+    let oldest: TieredReplica | undefined;
+    for (const { replica } of this.#replicas()) {
+      if (!replica.partition.isLed || !replica.history.isTiered) continue;
+      if (replica.checkedAtMs < (oldest?.checkedAtMs ?? Infinity)) oldest = replica;
+    }
+    oldest?.askForCheck();
+  }
+
   /** Includes topics without a replica on this node. */
   async #takeOverTopics(): Promise<void> {
     await inGroups(this.#topics(), ({ id }) => this.#ownerOf(id).takeOver());
@@ -276,6 +295,7 @@ export class Tier {
     if (isInUse ? isOwner : !isCopy) this.#jobs.probe.tick(Infinity);
     if (isOwner && settings.takesOver) this.#jobs.takeOver.tick(Infinity);
     if (isOwner) this.#jobs.sweep.tick(intervalMs);
+    if (isOwner && this.#walked?.isOwner === true) this.#jobs.audit.tick(SURVEY_INTERVALS * intervalMs);
     this.#noteRefusal(nowMs);
     this.emptyLeaders.tick();
     if (!this.#isVisiting) void this.#visitReplicas(nowMs);
@@ -302,7 +322,7 @@ export class Tier {
     if (host.partitions.find(partition.topic, partition.index) !== partition) return;
     if (!isOwner) log.tiering.forgetCopies();
     if (obstacle === null) jobs.caughtUpAtMs = clock.monotonicMs();
-    if (isOwner && (!jobs.wasOwner || replica.hasSegmentToCopy)) copy.wake();
+    if (isOwner && (!jobs.wasOwner || replica.needsStore)) copy.wake();
     jobs.wasOwner = isOwner;
     retain.tick(intervalMs);
     copy.tick(intervalMs);

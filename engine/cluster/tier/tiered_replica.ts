@@ -23,6 +23,9 @@ import type { TopicOwner } from "./ownership/topic_owner.ts";
 import { uploadSegment } from "./transfer/upload.ts";
 import { onlyKafkaErrors } from "./tier_context.ts";
 
+/** If the store does not respond for this many task intervals, the disk is freed on the last verdict. */
+const CHECK_WAIT_INTERVALS = 2;
+
 /**
  * TieredReplica: keeps one replica in step with remote storage, in three independent jobs.
  *
@@ -30,7 +33,9 @@ import { onlyKafkaErrors } from "./tier_context.ts";
  *   copy     the leader copies the segments that are due, oldest first; every replica verifies the copies
  *   clean    the leader deletes obsolete objects
  *
- * Invariant: the leader writes and deletes only after it has read the catalog and the store in its own epoch.
+ * Invariants:
+ *  1  the leader writes and deletes only after it has read the catalog and the store in its own epoch
+ *  2  an idle replica sends no request, so the deletion of a copied local segment waits for a check of the store
  *
  * Owner: the Tier, which runs each job once at a time. Errors: promises reject with KafkaError.
  */
@@ -40,6 +45,9 @@ export class TieredReplica {
   readonly history: RemoteHistory;
   /** As of the leader's last pass. */
   remoteBytes = 0;
+  /** When `copy` last checked the topic's owner and the copies. */
+  checkedAtMs = -Infinity;
+  #checkAskedAtMs: number | null = null;
   readonly #context: TierContext;
   readonly #catalog: Catalog;
   readonly #owner: () => TopicOwner;
@@ -80,8 +88,13 @@ export class TieredReplica {
     return bytesOf(uncopiedOf(this.log)) - this.lagBytes;
   }
 
-  get hasSegmentToCopy(): boolean {
-    return this.#nextToCopy() !== null;
+  /** Whether `copy` has a segment to upload, or was asked for a check. */
+  get needsStore(): boolean {
+    return this.#checkAskedAtMs !== null || this.#nextToCopy() !== null;
+  }
+
+  askForCheck(): void {
+    if (this.history.isTiered) this.#checkAskedAtMs ??= this.#context.clock.monotonicMs();
   }
 
   /** Why the oldest segment that is due for upload stays on the disk; null if there is none. */
@@ -130,11 +143,12 @@ export class TieredReplica {
   /** After `history.readCatalog`. Copies for at most one task interval, so that others have their turn. */
   async copy(): Promise<void> {
     const [{ clock, intervalMs }, { history }] = [this.#context, this];
-    if (!history.isTiered) return;
+    if (!history.isTiered) return void (this.#checkAskedAtMs = null);
     this.#mayHaveCopies = true;
+    const isIdle = !this.needsStore;
     const isOwner = await this.#owner()
-      .poll()
-      .finally(() => history.reconcile());
+      .poll(isIdle)
+      .finally(() => history.reconcile(isIdle));
     if (isOwner && history.survey !== null && history.gaps.at(-1)?.upTo === this.log.localStartOffset) {
       throw new ObjectStoreError("the store lacks the latest remote segments, so it may be an old copy");
     }
@@ -142,10 +156,14 @@ export class TieredReplica {
     const leads = (): boolean => history.survey?.leaderEpoch === leaderEpoch;
     const untilMs = clock.monotonicMs() + intervalMs;
     for (let copied = 0; isOwner;) {
+      this.log.tiering.mayDeleteCopied = () => this.#mayDeleteCopied();
       await history.verifyCopies(this.#catalog.listOf(this.id));
+      if (!isIdle) [this.checkedAtMs, this.#checkAskedAtMs] = [clock.monotonicMs(), null];
       await this.#deleteLocal();
       if (!leads()) return;
       await history.saveNote();
+      if (this.#nextToCopy() === null) break;
+      await this.#owner().refresh();
       const next = leads() ? this.#nextToCopy() : null;
       if (next === null || (copied > 0 && clock.monotonicMs() > untilMs)) break;
       if (next.nextOffset <= copied)
@@ -236,6 +254,14 @@ export class TieredReplica {
         this.history.doubtNote();
       },
     });
+  }
+
+  #mayDeleteCopied(): boolean {
+    const { clock, intervalMs } = this.#context;
+    const nowMs = clock.monotonicMs();
+    if (nowMs - this.checkedAtMs < intervalMs) return true;
+    this.#checkAskedAtMs ??= nowMs;
+    return nowMs - this.#checkAskedAtMs >= CHECK_WAIT_INTERVALS * intervalMs;
   }
 
   async #deleteLocal(): Promise<void> {

@@ -85,7 +85,7 @@ const REFUSED: readonly (readonly [string, RegExp, string])[] = [
   [`${STORAGE}backend.class`, /\.(S3|FileSystem)Storage$/, "the store must be S3 or a folder"],
   [STORAGE_CLASS, /^(?!(GLACIER|DEEP_ARCHIVE)$)/i, "consumers cannot read archived objects: use GLACIER_IR"],
   [STORAGE_CLASS, /^[\w.-]+$/, "that is not the name of a storage class"],
-  [`${STORAGE}aws.certificate.check.enabled`, /^true$/i, "trust the store's CA with NODE_EXTRA_CA_CERTS"],
+  [`${STORAGE}aws.certificate.check.enabled`, /^true$/i, "trust the store's CA with AWS_CA_BUNDLE"],
   ["remote.log.storage.manager.class.name", /^$|^io\.aiven\./, "only Aiven's object layout can be read"],
   ["remote.log.metadata.manager.class.name", /\.TopicBasedRemoteLogMetadataManager$/, "remove it"],
   ["remote.log.storage.manager.impl.prefix", /^rsm\.config\.$/, "remove it, and use rsm.config."],

@@ -17,6 +17,12 @@ export interface IssuedCredentials {
 /** Fetches credentials on every call, without caching. */
 export type CredentialSource = () => Promise<IssuedCredentials>;
 
+/** How the SDK's own clients, such as that of STS, reach Amazon. */
+export interface SdkSettings {
+  readonly region: string;
+  readonly ca: string[] | null;
+}
+
 const SET_KEYS = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY";
 const STS_LIMITS = { connectionTimeout: 5_000, requestTimeout: 10_000, throwOnRequestTimeout: true };
 const METADATA_LIMITS = { timeout: 2_000, maxRetries: 1 };
@@ -27,13 +33,13 @@ const EMPTY_PROFILE = "Could not resolve credentials using profile: [default]";
  * Selects a source in the order of the Java SDK, which the plugin uses. A configured source that fails is an error,
  * because falling back would change the identity. Performs no I/O. Throws UsageError.
  */
-export function credentialSource(bucket: Bucket, env: Environment, region: string): CredentialSource {
+export function credentialSource(bucket: Bucket, env: Environment, sdk: SdkSettings): CredentialSource {
   const { credentials, credentialsFile, credentialsProvider } = bucket;
   if (credentials !== null) return fixed(credentials);
   if (credentialsFile !== null) return named(credentialsFile, () => fromFile(credentialsFile));
   const sources = {
-    webIdentity: named("web identity", () => fromWebIdentity(env, region)),
-    profile: named("profile", () => fromProfile(env, region)),
+    webIdentity: named("web identity", () => fromWebIdentity(env, sdk)),
+    profile: named("profile", () => fromProfile(env, sdk)),
     container: named("container role", () => fromContainer(env)),
     instance: named("instance role", () => fromInstance(env)),
   };
@@ -96,7 +102,11 @@ async function fromFile(path: string): Promise<IssuedCredentials> {
   return { accessKeyId, secretAccessKey, sessionToken: value("aws.session.token") };
 }
 
-async function fromWebIdentity(env: Environment, region: string): Promise<IssuedCredentials> {
+function requestHandler({ ca }: SdkSettings): Record<string, unknown> {
+  return { ...STS_LIMITS, ...(ca !== null && { httpsAgent: { ca } }) };
+}
+
+async function fromWebIdentity(env: Environment, sdk: SdkSettings): Promise<IssuedCredentials> {
   const [path, roleArn] = [variable(env, "AWS_WEB_IDENTITY_TOKEN_FILE"), variable(env, "AWS_ROLE_ARN")];
   if (!path || !roleArn) throw new Error("set AWS_WEB_IDENTITY_TOKEN_FILE and AWS_ROLE_ARN");
   const { fromWebToken } = awsProvider("@aws-sdk/credential-provider-web-identity");
@@ -104,11 +114,11 @@ async function fromWebIdentity(env: Environment, region: string): Promise<Issued
     roleArn,
     roleSessionName: variable(env, "AWS_ROLE_SESSION_NAME") ?? "millrace",
     webIdentityToken: (await readFile(path, "utf8")).trim(),
-    clientConfig: { region, requestHandler: STS_LIMITS },
+    clientConfig: { region: sdk.region, requestHandler: requestHandler(sdk) },
   })();
 }
 
-function fromProfile(env: Environment, region: string): Promise<IssuedCredentials> {
+function fromProfile(env: Environment, sdk: SdkSettings): Promise<IssuedCredentials> {
   const { fromIni } = awsProvider("@aws-sdk/credential-provider-ini");
   const filepath = variable(env, "AWS_SHARED_CREDENTIALS_FILE");
   const configFilepath = variable(env, "AWS_CONFIG_FILE");
@@ -117,8 +127,8 @@ function fromProfile(env: Environment, region: string): Promise<IssuedCredential
     ...(filepath !== undefined && { filepath }),
     ...(configFilepath !== undefined && { configFilepath }),
     ignoreCache: true,
-    clientConfig: { requestHandler: STS_LIMITS },
-    parentClientConfig: { region }, // in `clientConfig` it would override a profile's `sso_region`
+    clientConfig: { requestHandler: requestHandler(sdk) },
+    parentClientConfig: { region: sdk.region }, // in `clientConfig` it would override a profile's `sso_region`
   })();
 }
 

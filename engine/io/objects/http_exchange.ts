@@ -1,5 +1,6 @@
 /** One HTTP request with an idle timeout, so a slow link may take as long as it needs. */
 import type { Cancel, Clock } from "../clock.ts";
+import type { Fetch } from "./trusted_fetch.ts";
 
 export interface HttpRequest {
   readonly url: URL;
@@ -16,6 +17,7 @@ export interface HttpResponse {
 
 /** Shared by the requests to one server. */
 export interface Link {
+  readonly fetch: Fetch;
   readonly silenceMsMax: number;
   /** The rate of the last large download. It is 0 initially and after a failure. */
   bytesPerMs: number;
@@ -59,8 +61,7 @@ export async function exchange(
     const isLarge = body !== undefined && body.length > PIECE_BYTES;
     if (isLarge) headers.set("content-length", String(body.length)); // S3 refuses chunked encoding
     const sent = isLarge ? observedBody(body, (bytes) => void (isSending && moved(bytes))) : body;
-    const options = { method, headers, body: sent, duplex: "half", redirect: "manual" };
-    const response = await fetch(url, { ...options, signal: control.signal } as RequestInit);
+    const response = await link.fetch(url, { method, headers, body: sent, signal: control.signal });
     isSending = false;
     moved(0);
     const length = Number(response.headers.get("content-length") ?? Infinity);
@@ -96,7 +97,7 @@ function observedBody(bytes: Uint8Array, onTaken: (count: number) => void): Read
   return stream();
 }
 
-async function readBody({ body }: Response, onRead: (count: number) => void): Promise<Uint8Array> {
+async function readBody({ body }: Pick<Response, "body">, onRead: (count: number) => void): Promise<Uint8Array> {
   const pieces: Uint8Array[] = [];
   for await (const piece of (body ?? []) as AsyncIterable<Uint8Array>) {
     pieces.push(piece);

@@ -10,9 +10,12 @@ import { credentialSource } from "./credential_sources.ts";
 import { exchange } from "./http_exchange.ts";
 import type { HttpResponse, Link } from "./http_exchange.ts";
 import { RenewingCredentials } from "./renewing_credentials.ts";
+import { Backoff, REGION_NAME, askedPauseMs, correctedSkewMs, redirectOf } from "./s3_retries.ts";
+import type { Target } from "./s3_retries.ts";
 import { checked, variable } from "./s3_values.ts";
 import type { Environment } from "./s3_values.ts";
 import { elementText } from "./s3_xml.ts";
+import { trustedFetch } from "./trusted_fetch.ts";
 
 export interface S3Request {
   readonly method: "GET" | "HEAD" | "PUT" | "POST" | "DELETE";
@@ -32,17 +35,22 @@ interface Failure {
   readonly mayPass: boolean;
   readonly isMissing?: boolean;
   readonly blamesCredentials?: boolean;
+  /** Present if the store throttles: the pause that it asks for. */
+  readonly pauseMs?: number;
+  readonly response?: HttpResponse;
 }
 
-const ATTEMPTS_MAX = 6;
-const BACKOFF_MS_FIRST = 100;
-const RETRIABLE_CODES = /^(RequestTimeout|SlowDown|InternalError|BadDigest|IncompleteBody|OperationAborted)$/;
+/** Redirects and corrections of the time, within one attempt. */
+const CORRECTIONS_MAX = 4;
+const THROTTLING_CODES = /^(SlowDown\w*|Throttl\w+|RequestThrottled|RequestLimitExceeded|TooManyRequests\w*)$/;
+const RETRIABLE_CODES = /^(RequestTimeout|InternalError|BadDigest|IncompleteBody|OperationAborted)$/;
 const STALE = /^(ExpiredToken|InvalidToken|TokenRefreshRequired|InvalidAccessKeyId|SignatureDoesNotMatch)$/;
+const INVALID: Failure = { text: "its URL or a header is not valid", mayPass: false };
 const CLOSED: Failure = { text: "the store is closed", mayPass: false };
 /** The cache holds one signing key per day and secret. */
 const SIGNING_KEYS_MAX = 8;
 
-/** S3Requests: signs requests to one bucket, and retries them with exponential backoff and full jitter. */
+/** S3Requests: signs requests to one bucket, in the store's time, and retries them. */
 export class S3Requests {
   readonly #bucket: Bucket;
   readonly #clock: Clock;
@@ -54,20 +62,22 @@ export class S3Requests {
   readonly #signingKeys = new Map<string, ArrayBuffer>();
   /** Each ends an attempt or a backoff. */
   readonly #aborts = new Set<() => void>();
+  /** How far the store's clock is ahead of this machine's. */
+  #skewMs = 0;
   #isClosed = false;
 
   /** Throws UsageError. */
-  constructor(bucket: Bucket, env: Environment, clock: Clock, random: Random) {
+  constructor(bucket: Bucket, env: Environment, clock: Clock, random: Random, ca: string[] | null = null) {
     this.#bucket = bucket;
     this.#clock = clock;
     this.#random = random;
-    this.#link = { silenceMsMax: bucket.attemptMsMax, bytesPerMs: 0 };
+    this.#link = { fetch: trustedFetch(ca), silenceMsMax: bucket.attemptMsMax, bytesPerMs: 0 };
     const region = bucket.region ?? variable(env, "AWS_REGION") ?? variable(env, "AWS_DEFAULT_REGION");
-    this.#region = checked("region", region ?? "us-east-1", /^[\w.:-]+$/);
+    this.#region = checked("region", region ?? "us-east-1", REGION_NAME);
     const url = bucket.endpoint ?? variable(env, "AWS_ENDPOINT_URL_S3") ?? variable(env, "AWS_ENDPOINT_URL");
     checked("bucket name", bucket.name, /^[\w.:/-]+$/);
     this.#base = baseUrl(bucket, url === undefined ? null : checked("endpoint", url), this.#region);
-    this.#credentials = new RenewingCredentials(credentialSource(bucket, env, this.#region), clock);
+    this.#credentials = new RenewingCredentials(credentialSource(bucket, env, { region: this.#region, ca }), clock);
   }
 
   /** Rejects with ObjectStoreError. */
@@ -75,14 +85,16 @@ export class S3Requests {
     const md5 = request.md5 ?? (request.body && md5Of(request.body));
     const digest = md5 === undefined ? {} : { "content-md5": md5.toString("base64") };
     const whole = { ...request, headers: { ...request.headers, ...digest } };
-    for (let attempt = 1; ; attempt++) {
+    for (const backoff = new Backoff(this.#random); ;) {
       const outcome = await this.#attemptWithCredentials(whole);
       if ("status" in outcome) return outcome;
-      if (!outcome.mayPass || attempt === ATTEMPTS_MAX || this.#isClosed) {
+      const { mayPass, pauseMs } = outcome;
+      const waitMs = pauseMs === undefined ? backoff.afterFailure() : backoff.afterThrottling(pauseMs);
+      if (!mayPass || waitMs === null || this.#isClosed) {
         const text = `${request.method} s3://${this.#bucket.name}/${request.key}: ${outcome.text}`;
         throw new ObjectStoreError(text, outcome.isMissing);
       }
-      await new Promise<void>((resolve) => this.#abortAfter(this.#random.below(BACKOFF_MS_FIRST << attempt), resolve));
+      await new Promise<void>((resolve) => this.#abortAfter(waitMs, resolve));
     }
   }
 
@@ -107,9 +119,32 @@ export class S3Requests {
 
   /** Never rejects. */
   async #attempt(request: S3Request, credentials: Credentials): Promise<HttpResponse | Failure> {
+    let target = this.#targetOf(request);
+    if (target === null) return INVALID;
+    for (let corrections = 0; ; corrections++) {
+      const usedSkewMs = this.#skewMs;
+      const outcome = await this.#exchange(request, target, credentials);
+      if ("status" in outcome || outcome.response === undefined || corrections === CORRECTIONS_MAX) return outcome;
+      const skewMs = correctedSkewMs(outcome.response, this.#clock.wallMs(), usedSkewMs);
+      const redirect: Target | null = redirectOf(outcome.response, target, pathOf(request.key));
+      if (skewMs !== null) this.#skewMs = skewMs;
+      else if (redirect !== null) target = redirect;
+      else return outcome;
+    }
+  }
+
+  #targetOf({ key, query = {} }: S3Request): Target | null {
+    const search = Object.entries(query).map(([name, value]) => `${name}=${encodeURIComponent(value.toWellFormed())}`);
+    const text = key.isWellFormed() ? `${this.#base}/${pathOf(key)}` : "";
+    const url = URL.parse(search.length === 0 ? text : `${text}?${search.join("&")}`);
+    return url && { url, region: this.#region };
+  }
+
+  /** Never rejects. */
+  async #exchange(request: S3Request, target: Target, credentials: Credentials): Promise<HttpResponse | Failure> {
     // The signer's errors quote the headers.
-    const signed = await this.#signed(request, credentials).catch(() => null);
-    if (signed === null) return { text: "its URL or a header is not valid", mayPass: false };
+    const signed = await this.#signed(request, target, credentials).catch(() => null);
+    if (signed === null) return INVALID;
     if (this.#isClosed) return CLOSED;
     const control = new AbortController();
     const abort = (): void => control.abort(new Error(CLOSED.text));
@@ -130,21 +165,21 @@ export class S3Requests {
   }
 
   async #signed(
-    { headers = {}, key, method, query = {} }: S3Request,
+    { headers = {}, method }: S3Request,
+    { region, url }: Target,
     { accessKeyId, secretAccessKey, sessionToken }: Credentials,
   ): ReturnType<AwsV4Signer["sign"]> {
     if (this.#signingKeys.size > SIGNING_KEYS_MAX) this.#signingKeys.clear();
-    const search = Object.entries(query).map(([name, value]) => `${name}=${encodeURIComponent(value)}`);
-    const path = key.split("/").map(encodeURIComponent).join("/");
     return new (aws4fetch().AwsV4Signer)({
       method,
       headers,
       accessKeyId,
       secretAccessKey,
       ...(sessionToken !== null && { sessionToken }),
-      url: `${this.#base}/${path}${search.length === 0 ? "" : `?${search.join("&")}`}`,
+      url: url.href,
       service: "s3",
-      region: this.#region,
+      region,
+      datetime: new Date(this.#clock.wallMs() + this.#skewMs).toISOString().replace(/[:-]|\.\d+/g, ""),
       cache: this.#signingKeys,
     }).sign();
   }
@@ -159,6 +194,10 @@ export class S3Requests {
     const cancel = this.#clock.after(ms, end);
     this.#aborts.add(end);
   }
+}
+
+function pathOf(key: string): string {
+  return key.split("/").map(encodeURIComponent).join("/");
 }
 
 export function md5Of(bytes: Uint8Array): Buffer {
@@ -204,13 +243,16 @@ function failureOf(request: S3Request, response: HttpResponse): Failure | null {
     elementText(xml, "Message")?.slice(0, 200),
     region && `its region is ${region}`,
   ];
+  // The response to a HEAD has no body, and so no code.
+  const isThrottled = status === 429 || THROTTLING_CODES.test(code) || (method === "HEAD" && status === 503);
   const mayPass =
-    isOk || status === 408 || status === 429 || (status >= 500 && status !== 501) || RETRIABLE_CODES.test(code);
+    isOk || isThrottled || status === 408 || (status >= 500 && status !== 501) || RETRIABLE_CODES.test(code);
   return {
     text: words.filter(Boolean).join(", "),
     mayPass,
+    response,
+    ...(isThrottled && { pauseMs: askedPauseMs(headers) }),
     isMissing: status === 404 && meansMissing(request, code),
-    // The response to a HEAD has no body, and so no code.
     blamesCredentials: STALE.test(code) || (method === "HEAD" && (status === 400 || status === 403)),
   };
 }

@@ -7,8 +7,11 @@ import type { S3Request, S3Requests } from "./s3_requests.ts";
 import { elementsOf, escapeText, elementText } from "./s3_xml.ts";
 
 const PARTS_AT_ONCE = 3;
+const MEASURED_BYTES_MAX = 1024 * 1024;
 const NO_CONTENT = 204;
 const PARTIAL_CONTENT = 206;
+/** The cold classes bill a smaller object as this size, and charge more for each request and each overwrite. */
+const CLASSED_BYTES_MIN = 128 * 1024;
 
 /** A part, or a whole object, that the store has accepted. */
 interface Sent {
@@ -36,7 +39,7 @@ export class S3Store implements ObjectStore {
   }
 
   async put(key: string, source: ByteSource): Promise<void> {
-    const headers = this.#uploadHeaders;
+    const headers = source.sizeBytes < CLASSED_BYTES_MIN ? {} : this.#uploadHeaders;
     if (source.sizeBytes <= this.#partBytes) {
       const range = { position: 0, length: source.sizeBytes };
       const sent = await this.#putBody({ key, headers }, range, await source.read(range));
@@ -66,8 +69,9 @@ export class S3Store implements ObjectStore {
   }
 
   async #confirm(key: string, sizeBytes: number, unverified: readonly Sent[]): Promise<void> {
-    const stored = (await this.#requests.send({ method: "HEAD", key })).headers.get("content-length");
-    if (Number(stored) !== sizeBytes) {
+    const length = (await this.#requests.send({ method: "HEAD", key })).headers.get("content-length");
+    const stored = length === null ? await this.#measure(key, sizeBytes) : Number(length);
+    if (stored !== sizeBytes) {
       throw new ObjectStoreError(`${this.name}/${key} has ${stored} bytes instead of ${sizeBytes}`);
     }
     for (const { md5, range } of unverified) {
@@ -75,6 +79,14 @@ export class S3Store implements ObjectStore {
       if (bytes && md5Of(bytes).equals(md5)) continue;
       throw new ObjectStoreError(`${this.name}/${key} does not have the bytes that were uploaded`);
     }
+  }
+
+  /** HTTP lets a server omit the length from the response to a HEAD. This reads from the expected last byte on. */
+  async #measure(key: string, expectedBytes: number): Promise<number> {
+    const position = Math.max(0, expectedBytes - 1);
+    const headers = position === 0 ? {} : { range: `bytes=${position}-${position + MEASURED_BYTES_MAX}` };
+    const { body, status } = await this.#requests.send({ method: "GET", key, headers });
+    return body.length + (status === PARTIAL_CONTENT ? position : 0);
   }
 
   async #putParts(key: string, uploadId: string, source: ByteSource): Promise<Sent[]> {

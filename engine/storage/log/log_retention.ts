@@ -183,6 +183,8 @@ export class LogRetention {
     const copied = sealed.filter((_, at) => all[at + 1]!.baseOffset <= safeUpTo).length;
     const isAllCopied = sealed.slice(copied).every(({ readableBytes }) => readableBytes === 0);
     if (expired === all.length && isAllCopied) yield* waitFor(this.#parts.rollAtEnd());
-    return Math.min(expired, copied);
+    const due = Math.min(expired, copied);
+    const passed = sealed.filter((_, at) => all[at + 1]!.baseOffset <= logStartOffset).length;
+    return due <= passed || this.#others.tiering.mayDeleteCopied() ? due : passed;
   }
 }

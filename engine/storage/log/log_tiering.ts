@@ -7,6 +7,8 @@ export class LogTiering {
   readonly #parts: LogParts;
   #copiedUpTo = 0 as Offset;
   #persistedStart = 0 as Offset;
+  /** Asked when local retention is about to rely on the copies. */
+  mayDeleteCopied: () => boolean = () => true;
 
   constructor(parts: LogParts) {
     this.#parts = parts;

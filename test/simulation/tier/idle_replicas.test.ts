@@ -11,8 +11,8 @@ test("an idle replica is not visited at every tick, and is still copied once it 
   node.world.time.advance(10_000);
   using asked = spyOn(Job.prototype, "tick");
   node.world.time.advance(20_000);
-  // A replica has three jobs, and so has the node. Forty ticks have passed.
-  expect(asked.mock.calls.length).toBeLessThan(3 * 40 + 3 * 10);
+  // A replica has three jobs, and the node four. Forty ticks have passed.
+  expect(asked.mock.calls.length).toBeLessThan(4 * 40 + 3 * 10);
   node.write(20).world.time.advance(10_000);
   expect(log.tiering.copiedUpTo).toBe(log.activeBaseOffset);
 });

@@ -2,8 +2,10 @@
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:http";
-import type { IncomingMessage, ServerResponse } from "node:http";
+import type { IncomingMessage, RequestListener, Server, ServerResponse } from "node:http";
+import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
+import type { Identity } from "../../../engine/io/pki/certificates.ts";
 import { NO_CLOUD } from "../no_cloud.ts";
 
 const PIECE_BYTES = 64 * 1024;
@@ -17,9 +19,15 @@ export class MockAws {
   bytesPerMs = Infinity;
   #issued = 0;
   readonly #objects = new Map<string, Buffer>();
-  readonly #server = createServer(
-    (request, response) => void this.#serve(request, response).catch(() => response.destroy()),
-  );
+  readonly #server: Server;
+  readonly #scheme: string;
+
+  constructor(tls?: Identity) {
+    const serve: RequestListener = (request, response) =>
+      void this.#serve(request, response).catch(() => response.destroy());
+    this.#server = tls ? createTlsServer({ cert: tls.certificate, key: tls.key }, serve) : createServer(serve);
+    this.#scheme = tls ? "https" : "http";
+  }
 
   async start(): Promise<this> {
     await once(this.#server.listen(0, "127.0.0.1"), "listening");
@@ -27,7 +35,7 @@ export class MockAws {
   }
 
   get url(): string {
-    return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
+    return `${this.#scheme}://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
   }
 
   get env(): Record<string, string> {

@@ -3,6 +3,7 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { makeIdentity } from "../../../engine/io/pki/certificates.ts";
 import { run } from "../programs/process.ts";
 import { RUNTIME_ENV } from "../runtimes/runtimes.ts";
 import { MockAws } from "./mock_aws.ts";
@@ -99,6 +100,26 @@ export function s3ClientContract(command: readonly string[]): void {
     for (const [name, value] of entries) expect(await client(aws, { ...env, [name]: `${value}\nx` })).toMatch(refusal);
     expect(await client(aws, { ...env, AWS_ACCESS_KEY_ID: "“key”" })).toMatch(refusal);
     expect(aws.signers).toEqual(["key t", "key t"]);
+  });
+
+  test("trusts the CA in AWS_CA_BUNDLE, for S3 and for STS", async () => {
+    const validity = { days: 1, nowMs: Date.now() };
+    const newCa = (commonName: string) => makeIdentity({ ...validity, commonName, hosts: [], authority: null });
+    const [authority, other] = [await newCa("ours"), await newCa("other")];
+    const identity = await makeIdentity({ ...validity, commonName: "s3", hosts: ["127.0.0.1"], authority });
+    using aws = await new MockAws(identity).start();
+    const role = { AWS_ROLE_ARN: ROLE, AWS_WEB_IDENTITY_TOKEN_FILE: file("token", "proof") };
+    const AWS_CA_BUNDLE = file("bundle", `${other.certificate}# ours\n${authority.certificate}`);
+    const [large, untrusted, missing] = await Promise.all([
+      client(aws, { ...role, AWS_CA_BUNDLE }, {}, 1 << 20),
+      client(aws, { ...KEYS, AWS_CA_BUNDLE: file("other", other.certificate) }),
+      client(aws, { ...KEYS, AWS_CA_BUNDLE: join(dir, "typo") }),
+    ]);
+    expect(large).toBe("same");
+    expect(await client(aws, { ...KEYS, AWS_CA_BUNDLE })).toBe("same");
+    expect(untrusted).toStartWith(`PUT s3://logs/k: ${aws.url}: `);
+    expect(missing).toMatch(/^AWS_CA_BUNDLE=.*typo: it cannot be read \(ENOENT\)/);
+    expect(aws.signers).toEqual(["sts1 token", "sts1 token", "key -", "key -"]);
   });
 
   test("finishes an upload and a download that each take eight timeouts", async () => {

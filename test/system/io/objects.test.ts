@@ -36,8 +36,10 @@ describe("an S3 server that misbehaves", () => {
       status,
     });
 
+  type Responder = (body: Uint8Array, request: Request) => Response;
+
   /** Starts a server that sends these responses in order. For null it never responds. */
-  function scripted(responses: (Response | ((body: Uint8Array) => Response) | null)[], settings = {}) {
+  function scripted(responses: (Response | Responder | null)[], settings = {}) {
     const asked: string[] = [];
     const server = Bun.serve({
       hostname: "127.0.0.1",
@@ -48,7 +50,7 @@ describe("an S3 server that misbehaves", () => {
         if (body.length > 0)
           expect(request.headers.get("content-md5")).toBe(createHash("md5").update(body).digest("base64"));
         const next = responses.shift();
-        return typeof next === "function" ? next(body) : (next ?? new Promise<never>(() => {}));
+        return typeof next === "function" ? next(body, request) : (next ?? new Promise<never>(() => {}));
       },
     });
     const bucket = {
@@ -62,7 +64,7 @@ describe("an S3 server that misbehaves", () => {
       bucket,
       new S3Requests(bucket, {}, new SystemClock(), { below: () => 0, uuid: () => new SystemRandom().uuid() }),
     );
-    return { asked, store, [Symbol.dispose]: () => void server.stop(true) };
+    return { asked, store, url: bucket.endpoint, [Symbol.dispose]: () => void server.stop(true) };
   }
 
   test("is asked again after throttling and errors of its own, but not for ever", async () => {
@@ -130,7 +132,7 @@ describe("an S3 server that misbehaves", () => {
   });
 
   const [four, six] = [bytesSource(Buffer.from("four")), bytesSource(Buffer.from("sixsix"))];
-  const always = (response: () => Response) => Array.from({ length: 100 }, () => response);
+  const always = (response: Responder) => Array.from({ length: 100 }, () => response);
 
   test.each([
     ["a maintenance page", () => new Response("<hr>", { headers: { "content-type": "text/html" } })],
@@ -236,6 +238,78 @@ describe("an S3 server that misbehaves", () => {
     );
     expect(new Set(lengths)).toEqual(new Set([String(body.length)]));
     expect(stored.equals(body)).toBe(true);
+  });
+
+  test("may throttle for much longer than it may fail", async () => {
+    using s3 = scripted([...always(() => refusal(503, "SlowDown")).slice(0, 20), new Response("here")]);
+    expect(Buffer.from(await s3.store.get("k")).toString()).toBe("here");
+    using endless = scripted(always(() => refusal(503, "SlowDown")));
+    expect((await failureOf(endless.store.get("k")))!.message).toContain("SlowDown");
+  });
+
+  test.each([
+    ["ahead", 1_200_000, "RequestTimeTooSkewed"],
+    ["behind", -86_400_000, "AccessDenied"],
+  ])("may have a clock that is %s, and is asked in its own time from then on", async (_, skewMs, code) => {
+    let aheadMs = skewMs;
+    using s3 = scripted(
+      always((_body, { headers }) => {
+        const signed = headers.get("x-amz-date")!.replace(/(....)(..)(..)T(..)(..)/, "$1-$2-$3T$4:$5:");
+        const now = new Date(Date.now() + aheadMs);
+        const response = Math.abs(Date.parse(signed) - +now) > 900_000 ? refusal(403, code) : new Response("here");
+        response.headers.set("date", now.toUTCString());
+        return response;
+      }),
+    );
+    await Promise.all([s3.store.get("k"), s3.store.get("k")]);
+    const { length } = s3.asked;
+    await s3.store.get("k");
+    expect(s3.asked).toHaveLength(length + 1);
+    aheadMs = 0;
+    await s3.store.get("k");
+    expect(s3.asked).toHaveLength(length + 3);
+  });
+
+  const redirect = (location: string) =>
+    new Response("", { status: 307, headers: { location, "x-amz-bucket-region": "eu-west-1" } });
+
+  test("may redirect an upload for once, which is signed again for its new place", async () => {
+    let authorization = "";
+    using other = scripted([(body, { headers }) => ((authorization = headers.get("authorization")!), accepted(body))]);
+    using s3 = scripted([redirect(`${other.url}/k%281%29`), new Response("here")]);
+    await s3.store.put("k(1)", four);
+    await s3.store.get("k");
+    expect([other.asked, s3.asked]).toEqual([["PUT /k%281%29"], ["PUT /b/k(1)", "GET /b/k"]]);
+    expect(authorization).toContain("/eu-west-1/s3/");
+  });
+
+  test.each([
+    ["in a circle", "/b/k", 5],
+    ["to another object", "/login", 1],
+  ])("is not followed if it redirects %s", async (_, location, requests) => {
+    using s3 = scripted(always(() => redirect(location)));
+    expect((await failureOf(s3.store.remove("k")))!.message).toContain("status 307");
+    expect(s3.asked).toHaveLength(requests);
+  });
+
+  test.each([
+    ["x", undefined],
+    ["xyz", "s3://b/k has 8 bytes instead of 6"],
+  ])("may omit the length from a HEAD, and is then asked for the object's end: %s", async (end, failure) => {
+    const chunked = () => new Response(new ReadableStream());
+    using s3 = scripted([...parts(), completed, chunked, new Response(end, { status: 206 })]);
+    expect((await failureOf(s3.store.put("k", six)))?.message).toBe(failure);
+    expect(s3.asked.slice(-2)).toEqual(["HEAD /b/k", "GET /b/k"]);
+  });
+
+  test("gets only large objects in the configured storage class", async () => {
+    const classes: (string | null)[] = [];
+    using s3 = scripted(
+      always((body, { headers }) => (classes.push(headers.get("x-amz-storage-class")), accepted(body))),
+      { storageClass: "GLACIER_IR", partBytes: 1 << 20 },
+    );
+    for (const size of [300, 128 << 10]) await s3.store.put("k", bytesSource(new Uint8Array(size)));
+    expect(classes).toEqual([null, "GLACIER_IR"]);
   });
 
   test("may ignore a range", async () => {

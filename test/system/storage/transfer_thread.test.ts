@@ -43,7 +43,7 @@ function world(address?: StoreAddress) {
     report: (fault: DiskFault) => void faults.push(fault),
   });
   const transfers = new TransferThread({
-    setup: { address: address ?? { kind: "folder", root }, env: {} },
+    setup: { address: address ?? { kind: "folder", root }, env: {}, ca: null },
     fallback: new DirectTransfers(new FolderStore(root, new SystemRandom()), new SystemClock()),
     logger: { ...SILENT_LOGGER, warn: (text) => void warnings.push(text) },
   });

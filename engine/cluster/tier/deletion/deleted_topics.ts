@@ -67,13 +67,12 @@ export class DeletedTopics {
     }
   }
 
-  /** Tries every topic, then rejects with the first error. */
-  async sweep(): Promise<void> {
-    const { clock, host, notes } = this.#context;
+  /** `noted` are the topics with a note in the store. Tries every topic, then rejects with the first error. */
+  async sweep(noted: ReadonlySet<Uuid>): Promise<void> {
+    const { clock, host } = this.#context;
     const failures: KafkaError[] = [];
     const fail = (error: unknown): void => void failures.push(onlyKafkaErrors(error));
     const lists = Map.groupBy(await this.#ledLists(fail), ({ partition }) => partition.topicId);
-    const noted = await notes.topicIds();
     for (const id of noted) await this.#disabled.examine(id).catch(fail);
     const stored = new Set([...noted, ...lists.keys()]);
     const [{ image }, sinceMs] = [host, clock.monotonicMs()];

@@ -7,7 +7,7 @@ const WAIT_INTERVALS = 2;
 /**
  * Challenge: asks whether another process owns the store. A snapshot of a running node cannot be told from that node
  * after a power loss, so such a node writes a challenge and waits. A running owner then renews its claim, which
- * outdates the snapshot for good.
+ * outdates the snapshot for good. A cluster that takes a topic over writes one too, since idle topics are not polled.
  *
  * Owner: the Ownership. Errors: promises reject with KafkaError.
  */

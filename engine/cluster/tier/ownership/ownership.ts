@@ -37,6 +37,8 @@ const REMEMBERED_CLAIMS = 16;
 export class Ownership {
   /** Why this node is read-only; null for an owner, and before the first check. */
   refusal: string | null = null;
+  /** Rises whenever another cluster may have taken topics over. */
+  generation = 0;
   /** Checks ownership against the store now. */
   readonly check = sharedRun(() => this.#check());
   readonly #context: TierContext;
@@ -91,7 +93,11 @@ export class Ownership {
     const { ids } = await this.#catalog.claims();
     const isFresh = clock.monotonicMs() - this.#checkedAtMs < intervalMs;
     if (!this.#isOwner || !isFresh || ids.at(-1) !== this.#marked?.claim) await this.check();
-    if (this.#isOwner) await this.#challenge.answer(this.storeId!, () => this.renew());
+    if (!this.#isOwner) return;
+    await this.#challenge.answer(this.storeId!, () => {
+      this.generation++;
+      return this.renew();
+    });
   }
 
   /** Rejects unless this node is an owner. Required before a deletion, and before a copy counts as finished. */
@@ -108,6 +114,7 @@ export class Ownership {
 
   async #check(): Promise<void> {
     this.refusal = await this.#findRefusal();
+    if (this.#isOwner && this.refusal !== null) this.generation++;
     this.#isOwner = this.refusal === null;
     this.#checkedAtMs = this.#context.clock.monotonicMs();
     if (this.#isOwner) this.#takesOver = this.#mayBeSnapshot = false;

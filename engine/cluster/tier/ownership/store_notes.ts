@@ -128,6 +128,13 @@ export class StoreNotes {
     return new Note(this.objects, `${this.folder}challenges/${storeId}.json`, { id: "string" });
   }
 
+  /** Writes the note of a topic's new owner. The challenge makes the former one read its notes again. */
+  async handOver(topicId: Uuid, note: TopicNote, formerStoreId: Uuid | null, challengeId: Uuid): Promise<void> {
+    await this.topic(topicId).write(note);
+    if (formerStoreId === null || formerStoreId === note.storeId) return;
+    await this.challenge(formerStoreId).write({ id: challengeId });
+  }
+
   topic(topicId: Uuid): Note<TopicNote> {
     const types = { name: "string", partitions: "number", recoveries: "number", configs: "object" };
     return new Note(this.objects, `${this.folder}topics/${topicId}.json`, types, ({ configs, retention }) => [

@@ -13,9 +13,17 @@ import { DELETE_ON_DISABLE, REMOTE_STORAGE, isTrue } from "./store_notes.ts";
 import type { TopicNote } from "./store_notes.ts";
 import type { TierContext } from "../tier_context.ts";
 
+/** All that a check depends on, apart from the store. */
+interface Basis {
+  readonly note: TopicNote;
+  readonly leadsFirst: boolean;
+  readonly generation: number;
+}
+
 /**
  * TopicOwner: keeps one topic's note in the store current, and refuses if it names another cluster. That is
- * how a recovery fences the cluster that had the topic before.
+ * how a recovery fences the cluster that had the topic before. Each request costs money, so the note is read only
+ * before the node acts as the owner, and when there is a reason to doubt it.
  *
  * Owner: the Tier. Errors: promises reject with KafkaError.
  */
@@ -27,6 +35,10 @@ export class TopicOwner {
   #takesOver = false;
   /** Null if the topic is unchecked or belongs to another cluster. */
   #checkedAtMs: number | null = null;
+  /** Of the last check. Null if that no longer counts. */
+  #basis: Basis | null = null;
+  /** A broker with older metadata may still overwrite a change, so one more check follows it. */
+  #changedAtMs: number | null = null;
   /** The offset at which the metadata log is known to have turned tiering off. */
   #disabledAt = -1;
   #isDisabled = false;
@@ -55,11 +67,23 @@ export class TopicOwner {
   }
 
   /** Resolves to false while the whole node is read-only, which the Tier reports. */
-  async poll(): Promise<boolean> {
+  async poll(isIdle: boolean): Promise<boolean> {
     if (!this.#ownership.isOwner) return false;
+    const isSettling = this.#changedAtMs !== null && this.#context.isStale(this.#changedAtMs);
+    if (isSettling || !isSameData(this.#basis, this.#currentBasis())) await this.#check();
+    else if (!isIdle || this.#checkedAtMs === null) await this.refresh();
+    return true;
+  }
+
+  /** Checks the topic unless that was done within a task interval. Required before a write to the store. */
+  async refresh(): Promise<void> {
     const { clock, intervalMs } = this.#context;
     if (this.#checkedAtMs === null || clock.monotonicMs() - this.#checkedAtMs >= intervalMs) await this.#check();
-    return true;
+  }
+
+  /** Makes the next `poll` read the note. */
+  doubt(): void {
+    this.#basis = null;
   }
 
   /** Checks ownership of both the store and the topic now. */
@@ -80,8 +104,10 @@ export class TopicOwner {
 
   async #update(): Promise<void> {
     const { clock, host, logger, notes } = this.#context;
+    const { generation } = this.#ownership;
     const found = await notes.topic(this.#topicId).read();
-    const note = this.#withTiering(this.#describe(), found);
+    const basis = { ...this.#currentBasis(), generation };
+    const note = this.#withTiering(basis.note, found);
     // A read-only recovery leaves a note without an owner, which the topic's first cluster may still claim.
     const isUnclaimed =
       found === null || (found.storeId === null && found.heir === undefined && found.recoveries === note.recoveries);
@@ -94,17 +120,24 @@ export class TopicOwner {
       );
     }
     // Brokers may have different defaults, and would overwrite each other's.
-    const leadsFirst = this.#topic.partitions[0]!.leader === host.nodeId;
-    const retention = leadsFirst ? found?.retention : note.retention;
+    const retention = basis.leadsFirst ? found?.retention : note.retention;
     if (found === null || !isSameData(note, { ...found, retention, tieredAt: note.tieredAt })) {
       // A copy with the earlier configs could delete records that are to be kept now.
       if (found !== null) await this.#ownership.renew();
-      await notes.topic(this.#topicId).write(note);
+      await notes.handOver(this.#topicId, note, found?.storeId ?? null, host.environment.random.uuid());
     }
     if (!isOurs) logger.warn("took over the remote segments of a topic", { topic: note.name });
     this.#takesOver = false;
     this.#isDisabled = note.isDisabled === true;
     this.#checkedAtMs = clock.monotonicMs();
+    if (!isSameData(basis.note, this.#basis?.note)) this.#changedAtMs = this.#checkedAtMs;
+    else if (this.#changedAtMs !== null && this.#context.isStale(this.#changedAtMs)) this.#changedAtMs = null;
+    this.#basis = basis;
+  }
+
+  #currentBasis(): Basis {
+    const leadsFirst = this.#topic.partitions[0]!.leader === this.#context.host.nodeId;
+    return { note: this.#describe(), leadsFirst, generation: this.#ownership.generation };
   }
 
   /** A request to delete the objects outlives the configs that made it, until the topic is tiered again. */
