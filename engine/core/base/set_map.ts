@@ -4,6 +4,10 @@ const NONE: ReadonlySet<never> = new Set();
 export class SetMap<Key, Value> {
   readonly #sets = new Map<Key, Set<Value>>();
 
+  get isEmpty(): boolean {
+    return this.#sets.size === 0;
+  }
+
   get(key: Key): ReadonlySet<Value> {
     return this.#sets.get(key) ?? NONE;
   }

@@ -109,7 +109,11 @@ function* visibleVersions(
 }
 
 function storedById(call: ApiCall, versions = withId(call)): StoredVersion {
-  const stored = resolveId(visibleVersions(call, versions), call.query.get("subject"))!;
+  const subject = call.query.get("subject");
+  // Serializers name their subject, and many others may share the schema.
+  const isVisible = subject !== null && call.permissions.may("Describe", subject);
+  const own = isVisible ? call.state.versions(subject, false).find((each) => versions.has(each)) : undefined;
+  const stored = own ?? resolveId(visibleVersions(call, versions), subject)!;
   call.dependsOnlyOn(stored);
   return stored;
 }

@@ -46,7 +46,7 @@ export function validSchemaOf(
   { schema, text, violation }: Candidate,
   validates: boolean,
 ): Schema {
-  if (schema === null || (violation !== null && validates && state.withText(text).size === 0)) throw violation!;
+  if (schema === null || (violation !== null && validates && !state.contents.hasText(text))) throw violation!;
   return schema;
 }
 

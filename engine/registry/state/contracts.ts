@@ -26,8 +26,14 @@ export function rulesOf({ ruleSet }: Contract): Fields[] {
   return RULE_LISTS.flatMap((name) => fieldsOf(ruleSet)[name] ?? []).map(fieldsOf);
 }
 
-export function hasSameContract(one: Contract, other: Contract): boolean {
-  return keyOf(one.metadata) === keyOf(other.metadata) && keyOf(one.ruleSet) === keyOf(other.ruleSet);
+/** The same for all spellings of one contract. */
+export function contractKeyOf({ metadata, ruleSet }: Contract): string {
+  return `${keyOf(metadata)} ${keyOf(ruleSet)}`;
+}
+
+/** Such a contract matches only the version that it names. */
+export function namesVersion(contract: Contract): boolean {
+  return propertiesOf(contract)[VERSION_PROPERTY] != null;
 }
 
 /** A part that the client leaves out matches any. An empty one matches nothing while `latest` has one to clear. */
@@ -53,7 +59,7 @@ export function nextContract(given: Contract, latest: Contract, version: number,
     latest[part] === undefined && keyOf(given[part]) === "" ? undefined : (given[part] ?? latest[part]);
   const contract = { metadata: next("metadata"), ruleSet: next("ruleSet") };
   const properties = propertiesOf(contract);
-  if (!isNumbered && properties[VERSION_PROPERTY] == null) return contract;
+  if (!isNumbered && !namesVersion(contract)) return contract;
   return {
     ...contract,
     metadata: { ...contract.metadata, properties: { ...properties, [VERSION_PROPERTY]: String(version) } },

@@ -1,9 +1,8 @@
 /** What the registry stores. */
 import { isJsonObject } from "../../core/base/json_object.ts";
-import { isSameData } from "../../core/base/same_data.ts";
 import { POLICIES } from "../formats/schema.ts";
 import type { MapEntries, Policy, SchemaType } from "../formats/schema.ts";
-import { hasSameContract } from "./contracts.ts";
+import { contractKeyOf } from "./contracts.ts";
 import type { Contract } from "./contracts.ts";
 
 export const LEVELS = [
@@ -83,15 +82,21 @@ export interface Plan<Result> {
 }
 
 export function hasSameReferences(one: SchemaContent, other: SchemaContent): boolean {
-  const sorted = ({ references }: SchemaContent): string[] =>
-    references.map(({ name, subject, version }) => JSON.stringify([name, subject, version])).sort();
-  return isSameData(sorted(one), sorted(other));
+  return referencesKeyOf(one) === referencesKeyOf(other);
 }
 
-export function isSameContent(one: SchemaContent, other: SchemaContent): boolean {
-  return (
-    one.type === other.type && one.text === other.text && hasSameReferences(one, other) && hasSameContract(one, other)
-  );
+/** Two contents are the same if they have the same text and the same key. */
+export function contentKeyOf(content: SchemaContent): string {
+  const { metadata, references, ruleSet, type } = content;
+  const isPlain = references.length === 0 && metadata === undefined && ruleSet === undefined;
+  return isPlain ? type : `${type} ${referencesKeyOf(content)} ${contractKeyOf(content)}`;
+}
+
+function referencesKeyOf({ references }: SchemaContent): string {
+  return references
+    .map(({ name, subject, version }) => JSON.stringify([name, subject, version]))
+    .sort()
+    .join();
 }
 
 /** Confluent qualifies the subjects of a context as `:.context:subject`, and numbers each context's ids separately. */

@@ -56,7 +56,12 @@ export function planDeleteVersion(
 export function keepHighestId(state: RegistryState, doomed: readonly StoredVersion[]): Change[] {
   const { highestId, reservedId } = state;
   const removed = new Set(doomed);
-  const isKept = highestId === reservedId || [...state.withId(highestId)].some((each) => !removed.has(each));
+  const isKept =
+    highestId === reservedId ||
+    state
+      .withId(highestId)
+      .values()
+      .some((each) => !removed.has(each));
   return isKept ? [] : [reservationAbove(highestId)];
 }
 

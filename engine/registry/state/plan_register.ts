@@ -5,8 +5,8 @@ import { reservationAbove } from "./id_reservation.ts";
 import { findAmong } from "./lookup.ts";
 import { validSchemaOf } from "./candidate.ts";
 import type { Candidate } from "./candidate.ts";
-import { nextContract } from "./contracts.ts";
-import { NUMBER_MAX, isSameContent } from "./model.ts";
+import { namesVersion, nextContract } from "./contracts.ts";
+import { NUMBER_MAX } from "./model.ts";
 import type { Plan, SchemaContent, SubjectVersion } from "./model.ts";
 import { missingReference } from "./parsed_schemas.ts";
 import type { PlanContext } from "./plan_context.ts";
@@ -77,8 +77,11 @@ async function planImport(context: PlanContext, wanted: Registration): Promise<P
   const { state } = context;
   const { candidate, id, subject } = wanted;
   if (id === null) throw notPermitted(`Subject ${subject} is in import mode: give an id, or PUT /mode with READWRITE`);
-  const holders = [...state.withId(id)];
-  const match = await findAmong(context, holders, candidate);
+  const holders = state.contents.ofId(id);
+  let match = await findAmong(context, holders, candidate);
+  // Holders of one content differ only in their version numbers.
+  if (match === undefined && namesVersion(candidate))
+    match = await findAmong(context, [...state.withId(id)], candidate);
   const same = match?.indexes === "different" ? undefined : match?.stored;
   if (holders.length > 0 && same === undefined) {
     throw notPermitted(`Overwrite new schema with id ${id} is not permitted: that id belongs to another schema`);
@@ -112,8 +115,8 @@ function nextVersion(state: RegistryState, subject: string): number {
 
 /** The same content has the same id in all subjects. */
 function withId(state: RegistryState, content: SchemaContent): SchemaContent & { readonly id: number } {
-  for (const stored of state.withText(content.text)) {
-    if (isSameContent(stored, content) && hasOneText(state, stored)) return { ...contentOf(stored), id: stored.id };
+  for (const stored of state.contents.ofContent(content)) {
+    if (hasOneText(state, stored)) return { ...contentOf(stored), id: stored.id };
   }
   if (state.highestId === NUMBER_MAX) throw notPermitted("The highest id is used: register in import mode, with an id");
   const id = state.highestId + 1;
@@ -123,6 +126,5 @@ function withId(state: RegistryState, content: SchemaContent): SchemaContent & {
 
 /** False for an id that another registry gave to several schemas. */
 function hasOneText(state: RegistryState, { id, text }: SubjectVersion): boolean {
-  for (const stored of state.withId(id)) if (stored.text !== text) return false;
-  return true;
+  return state.contents.ofId(id).every((stored) => stored.text === text);
 }

@@ -1,6 +1,7 @@
 import { assert } from "../../core/base/assert.ts";
 import { SetMap } from "../../core/base/set_map.ts";
 import type { RecordContext, StateMachine, StateRecord } from "../../server/coordinators/runtime/state_machine.ts";
+import { ContentIndex } from "./content_index.ts";
 import { RESERVATION_SUBJECT } from "./id_reservation.ts";
 import { DEFAULT_LEVEL, DEFAULT_MODE, isInContext } from "./model.ts";
 import type { Change, Level, Mode, SubjectConfig, SubjectVersion } from "./model.ts";
@@ -35,11 +36,11 @@ const decoder = new TextDecoder();
 export class RegistryState implements StateMachine {
   readonly skipped: SkippedRecords = { unreadableOffsets: [], contexts: new Set(), keyTypes: new Set() };
   readonly guids = new GuidIndex<StoredVersion>();
+  readonly contents = new ContentIndex<StoredVersion>();
   isUnloaded = false;
   /** Each list is in ascending order and never empty. */
   readonly #subjects = new Map<string, StoredVersion[]>();
   readonly #byId = new SetMap<number, StoredVersion>();
-  readonly #byText = new SetMap<string, StoredVersion>();
   readonly #referrers = new SetMap<string, StoredVersion>();
   readonly #configs = new Map<string | null, SubjectConfig>();
   readonly #modes = new Map<string | null, Mode>();
@@ -88,10 +89,6 @@ export class RegistryState implements StateMachine {
 
   withId(id: number): ReadonlySet<StoredVersion> {
     return this.#byId.get(id);
-  }
-
-  withText(text: string): ReadonlySet<StoredVersion> {
-    return this.#byText.get(text);
   }
 
   referrersOf({ subject, version }: SubjectVersion): ReadonlySet<StoredVersion> {
@@ -210,7 +207,7 @@ export class RegistryState implements StateMachine {
     assert(stored.id <= this.#highestId, "a stored id could be assigned again", stored.id);
     this.#byId[action](stored.id, stored);
     this.guids[action](stored);
-    this.#byText[action](stored.text, stored);
+    this.contents[action](stored);
     for (const { subject, version } of stored.references) this.#referrers[action](`${version} ${subject}`, stored);
   }
 }
