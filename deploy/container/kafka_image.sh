@@ -1,5 +1,9 @@
 # Functions for the entry point, and for the scripts at the paths of other Kafka images.
 
+# A container's first process gets only the signals that it handles.
+trap 'exit 143' TERM
+trap 'exit 130' INT
+
 # Sets the variable $2 to the output of the command in the variable $1, as bitnami/kafka does.
 set_from_command() {
   eval "command=\${$1-}"
@@ -22,7 +26,9 @@ run_init_scripts() {
   [ -d /docker-entrypoint-initdb.d ] && [ ! -f $marker ] || return 0
   for script in /docker-entrypoint-initdb.d/*.sh; do
     [ -f "$script" ] || continue
-    if [ -x "$script" ]; then "$script"; else bash "$script"; fi || { echo "millrace: $script failed" >&2; exit 1; }
+    # A trap would wait for a command in the foreground.
+    if [ -x "$script" ]; then "$script"; else bash "$script"; fi &
+    wait $! || { echo "millrace: $script failed" >&2; exit 1; }
   done
   touch $marker 2>/dev/null || echo "millrace: $marker cannot be written, so the scripts run at every start" >&2
 }

@@ -32,6 +32,7 @@ import {
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
+import { isatty } from "node:tty";
 import { fileURLToPath } from "node:url";
 
 const ROOT = resolve(dirname(fileURLToPath(import.meta.url)), "../..");
@@ -52,6 +53,13 @@ const TURN_SILENT_MS_MAX = 10_000;
 const ORPHAN_CHECK_MS = 250;
 /** A shell counts a death by signal as 128 and its number. */
 const SIGNAL_NUMBERS = { SIGHUP: 1, SIGINT: 2, SIGQUIT: 3, SIGTERM: 15 };
+
+/**
+ * Node.js forgets that it was started with SIGHUP ignored, before this file runs. What remains of `nohup` is that no
+ * standard stream is a terminal, and then the end of a terminal does not concern this process.
+ */
+const IS_DETACHED = process.versions.bun === undefined && !IS_WINDOWS && ![0, 1, 2].some(isatty);
+const NOHUP = "/usr/bin/nohup";
 
 /** Programs for work on the project itself, which need its development packages. */
 const DEVELOPMENT_PROGRAMS = {
@@ -161,7 +169,7 @@ function runInstallation(program, args) {
       stoppedBy = signal;
       if (!IS_WINDOWS) child.kill(signal); // see handOver
     };
-    const signals = Object.keys(SIGNAL_NUMBERS);
+    const signals = Object.keys(SIGNAL_NUMBERS).filter((signal) => signal !== "SIGHUP" || !IS_DETACHED);
     for (const signal of signals) process.on(signal, stop);
     child.on("error", reject);
     child.on("exit", (code) => {
@@ -306,6 +314,17 @@ function hashOfSources() {
   return hash.digest("hex").slice(0, 24);
 }
 
+let hasOutlivedTerminal = false;
+
+/** Until Bun runs, and for a container's first process, to which the kernel delivers only signals with a handler. */
+function listenFromTheStart() {
+  if (IS_DETACHED) process.on("SIGHUP", () => (hasOutlivedTerminal = true));
+  if (process.pid !== 1) return;
+  for (const [signal, number] of Object.entries(SIGNAL_NUMBERS)) {
+    process.on(signal, () => process.listenerCount(signal) === 1 && process.exit(128 + number));
+  }
+}
+
 /** Runs Bun in our place: signals go to it, its exit code becomes ours. */
 function handOver(bun, args, cwd) {
   // `npx` starts us in a shell that dies of a signal and does not pass it on.
@@ -316,7 +335,7 @@ function handOver(bun, args, cwd) {
   }
   // Whom Bun is to follow, should we be killed: see process.ts.
   const env = { ...process.env, MILLRACE_LAUNCHER_PID: String(process.pid) };
-  const onTerminal = process.stdin.isTTY || process.stdout.isTTY || process.stderr.isTTY;
+  const onTerminal = [0, 1, 2].some(isatty);
   const lastAtMs = new Map();
   // Before there is a child: whoever hears from it may end us at once, and it would be left behind.
   for (const signal of Object.keys(SIGNAL_NUMBERS)) {
@@ -337,7 +356,8 @@ function handOver(bun, args, cwd) {
     const watch = setInterval(() => {
       if (process.ppid === parent) return;
       clearInterval(watch);
-      child.kill("SIGTERM");
+      // Under nohup, npm dies of the SIGHUP that this process may not have handled yet.
+      setTimeout(() => hasOutlivedTerminal || child.kill("SIGTERM"), 1);
     }, ORPHAN_CHECK_MS);
     watch.unref();
   }
@@ -353,6 +373,7 @@ function say(text) {
 }
 
 async function main() {
+  listenFromTheStart();
   const args = process.argv.slice(2);
   const program = Object.hasOwn(DEVELOPMENT_PROGRAMS, args[0] ?? "") ? DEVELOPMENT_PROGRAMS[args[0]] : null;
   const nodeMajor = Number(process.versions.node.split(".")[0]);
@@ -381,7 +402,12 @@ async function main() {
     process.env.BUN_IDLE_GC_SECONDS ??= "0";
     // The settings and .env files of whatever folder we are started in are not ours.
     const isolation = ["--no-install", "--no-env-file", `--config=${join(ROOT, "bunfig.toml")}`];
-    handOver(bun, [...isolation, entryPoint(bun), ...args], undefined);
+    const command = [bun, ...isolation, entryPoint(bun), ...args];
+    // Only on Linux can Bun's process tell that it ignores SIGHUP: see signals.ts.
+    if (IS_DETACHED && process.platform === "linux" && existsSync(NOHUP)) command.unshift(NOHUP);
+    // A signal that has come meanwhile must be handled before this process becomes another program.
+    await new Promise((resolve) => setTimeout(() => setImmediate(resolve), 0));
+    handOver(command[0], command.slice(1), undefined);
   }
 }
 

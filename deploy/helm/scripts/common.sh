@@ -1,6 +1,8 @@
 # Shared by the nodes and the jobs: turns the mounted secrets into /run/millrace/client.properties.
 set -euo pipefail
 umask 077
+# A container's first process gets only the signals that it handles.
+trap 'exit 143' TERM
 client_file=/run/millrace/client.properties
 
 fail() { echo "millrace: $*" >&2; exit 1; }

@@ -30,15 +30,16 @@ export interface NodeLog {
   readonly settings: KeptWarnings;
 }
 
-/** `fields` are added to every line. Throws UsageError. */
+/** A server's log. `fields` are added to every line. Throws UsageError. */
 export function openLog(flags: Flags, clock: Clock, terminal: Terminal, fields?: LogFields): NodeLog {
   const write = (line: string): void => terminal.error(line);
   const lines = new LineLogger({ clock, level: logLevel(flags), json: flags.switch("json-log"), fields, write });
+  terminal.neverWait?.((count) => lines.warn("log lines were dropped, because their reader had stalled", { count }));
   return { lines, logger: withoutFloods(lines, clock), settings: new KeptWarnings(lines) };
 }
 
 /** Returns a rate-limited logger that all parts of a node, and its name lookups, share for the process's lifetime. */
-export function withoutFloods(lines: Logger, clock: Clock): Logger {
+function withoutFloods(lines: Logger, clock: Clock): Logger {
   const logger = GatheringLogger.over(lines, clock, {
     linesMax: LINES_OF_A_KIND_MAX,
     // Each group has a few lines, and there may be thousands of groups.

@@ -1,4 +1,8 @@
 /** Spawns subprocesses and detects how this program was packaged. */
+import { readFileSync } from "node:fs";
+
+/** In /proc/PID/stat, counted from the field after the name. */
+const USER_TIME_FIELD = 11;
 
 export type Program = Bun.Subprocess;
 
@@ -21,6 +25,15 @@ export function spawnProgram(command: readonly string[], stdout: number | "ignor
   return Bun.spawn([...command], { stdin: "ignore", stdout, stderr });
 }
 
+/** Writes to a pipe or socket without blocking. The function returns a promise if the reader has not taken it all. */
+export function descriptorSink(descriptor: number): (bytes: Uint8Array) => Promise<unknown> | null {
+  const sink = Bun.file(descriptor).writer();
+  return (bytes) => {
+    const pending = [sink.write(bytes), sink.flush()].filter((result) => result instanceof Promise);
+    return pending.length === 0 ? null : Promise.all(pending);
+  };
+}
+
 /** Whether this is the single executable built by compile.ts, which has no files next to it. */
 export function isOneFile(): boolean {
   return Bun.main.startsWith("/$bunfs/");
@@ -33,6 +46,8 @@ export interface OwnProcess<Message> {
   /** Does nothing if the process has gone. */
   send(message: Message): void;
   kill(): void;
+  /** The CPU time that it has used, in the system's ticks. Null where that is unknown. */
+  cpuTicks(): number | null;
 }
 
 /**
@@ -64,5 +79,14 @@ export function spawnSelf<Out, In>(
       }
     },
     kill: () => child.kill("SIGKILL"),
+    cpuTicks() {
+      try {
+        const afterName = readFileSync(`/proc/${child.pid}/stat`, "latin1").split(") ").at(-1)!;
+        const [user, system] = afterName.split(" ").slice(USER_TIME_FIELD);
+        return Number(user) + Number(system);
+      } catch {
+        return null;
+      }
+    },
   };
 }

@@ -135,6 +135,8 @@ export interface Terminal {
   drained(): Promise<void>;
   /** Whether standard error is a screen: only then is progress drawn. */
   readonly interactive: boolean;
+  /** For a server: from now on no write waits for its reader. `onDropped` hears of the lines that this has cost. */
+  neverWait?(onDropped: (lines: number) => void): void;
 }
 
 export interface ParsedCommand {

@@ -8,8 +8,10 @@ import { helpText, parseCommand } from "./command.ts";
 import type { Command, Flags, Terminal } from "./command.ts";
 import { errorLine, warningLine } from "./error_line.ts";
 import { checkLocalPath } from "./local_path.ts";
+import { exitOnUnheardSignals } from "./signals.ts";
 import { OutputClosed, OutputFailed, ProcessTerminal } from "./terminal.ts";
 import { releaseVersion } from "../../io/system/version.ts";
+import type * as Orphans from "../../io/bun/orphans.ts";
 import type * as Commit from "../../io/system/commit.ts";
 
 /** The longest name of a command, and a space. */
@@ -119,12 +121,19 @@ function followLauncher(): void {
   });
 }
 
+/** The duties of a container's first process. */
+function actAsInit(): void {
+  exitOnUnheardSignals();
+  (require("../../io/bun/orphans.ts") as typeof Orphans).reapOrphans(new SystemClock());
+}
+
 /** The process: its arguments name a command of the table, its exit code is the command's. */
 export async function runProcess(
   table: Commands,
   groups: HelpGroups = { Commands: Object.keys(table) },
   hidden: HiddenCommands = new Map(),
 ): Promise<void> {
+  if (process.pid === 1) actAsInit();
   followLauncher();
   try {
     const args = process.argv.slice(2);
@@ -140,6 +149,7 @@ export async function runProcess(
       throw error;
     }
   }
+  if (!(await terminal.isFlushed())) process.exit();
   // The timer does not keep the process alive: it fires only if something else does.
   new SystemClock().every(EXIT_CHECK_MS, () => hasPendingDials() && process.exit());
 }

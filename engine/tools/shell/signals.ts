@@ -24,8 +24,7 @@ export class Signals {
     const { promise, resolve: hear } = Promise.withResolvers<string>();
     this.first = promise;
     let stoppingAt: MonotonicMs | null = null;
-    for (const signal of Object.keys(EXIT_BY_SIGNAL)) {
-      if (signal === "SIGHUP" && outlivesTerminal()) continue;
+    for (const signal of stopSignals()) {
       process.on(signal, () => {
         const now = clock.monotonicMs();
         if (stoppingAt === null) {
@@ -38,6 +37,17 @@ export class Signals {
       });
     }
   }
+}
+
+/** The kernel discards a signal to a container's first process, unless that has a handler for it. */
+export function exitOnUnheardSignals(): void {
+  for (const signal of stopSignals()) {
+    process.on(signal, () => process.listenerCount(signal) === 1 && process.exit(exitCodeOf(signal)));
+  }
+}
+
+function stopSignals(): string[] {
+  return Object.keys(EXIT_BY_SIGNAL).filter((signal) => signal !== "SIGHUP" || !outlivesTerminal());
 }
 
 /** `nohup` starts a program with SIGHUP ignored, its lowest bit here; a handler would undo that. */

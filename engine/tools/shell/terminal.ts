@@ -1,6 +1,10 @@
 import { writeSync } from "node:fs";
 import { printableLines } from "../../core/base/printable.ts";
+import { within } from "../../io/async/wait.ts";
+import { SystemClock } from "../../io/clock.ts";
+import { keepingAlive } from "../../io/keep_alive.ts";
 import type { Terminal } from "./command.ts";
+import { LogOutput, writerOf } from "./log_output.ts";
 import { systemReason } from "./system_reason.ts";
 
 /** Whoever read standard output has closed it, as `head` does: nothing is left to be done. */
@@ -24,6 +28,9 @@ const STANDARD_ERROR = 2;
 /** A pipe takes so much as a whole or not at all (PIPE_BUF). */
 const WRITTEN_AT_ONCE_BYTES_MAX = 4096;
 
+/** How long a server that has stopped waits for the readers of its last lines. */
+const FLUSH_MS_MAX = 2_000;
+
 /** How a progress line starts: back to the first column, and perhaps erasing the line. */
 const REDRAW = /^\r(?:\x1b\[K)?/;
 
@@ -40,15 +47,28 @@ export class ProcessTerminal implements Terminal {
   #isErrorWatched = false;
   /** Keeps a character that is split between two writes. */
   #screenDecoder: TextDecoder | null = null;
-  /** Of standard error. When they are used up, or one was not taken, all goes to the runtime's stream. */
-  #firstBytesLeft = WRITTEN_AT_ONCE_BYTES_MAX;
+  /** Set for a server. */
+  #logs: { readonly out: LogOutput; readonly error: LogOutput } | null = null;
 
   get interactive(): boolean {
     return process.stderr.isTTY === true;
   }
 
+  neverWait(onDropped: (lines: number) => void): void {
+    const logOf = (descriptor: number): LogOutput => new LogOutput(writerOf(descriptor, new SystemClock()), onDropped);
+    this.#logs ??= { out: logOf(STANDARD_OUTPUT), error: logOf(STANDARD_ERROR) };
+  }
+
+  /** Resolves to false if a server's readers have not taken its last lines in time. */
+  async isFlushed(): Promise<boolean> {
+    const pending = [this.#logs?.out, this.#logs?.error].flatMap((log) => log?.draining ?? []);
+    if (pending.length === 0) return true;
+    return (await keepingAlive(within(new SystemClock(), FLUSH_MS_MAX, Promise.all(pending)))) !== undefined;
+  }
+
   out(text: string | Uint8Array): void {
     let rest = this.#shown(text);
+    if (this.#logs !== null) return this.#logs.out.write(Buffer.from(rest));
     if (!this.#isWatched) {
       rest = restOfWriteAtOnce(STANDARD_OUTPUT, rest);
       if (rest.length === 0) return;
@@ -67,11 +87,9 @@ export class ProcessTerminal implements Terminal {
   error(given: string): void {
     const redraw = REDRAW.exec(given)?.[0] ?? "";
     const text = redraw + printableLines(given.slice(redraw.length));
-    // Not more: a broker must not hang on a pipe that nobody reads.
-    this.#firstBytesLeft -= Buffer.byteLength(text);
-    const rest = this.#firstBytesLeft < 0 ? text : restOfWriteAtOnce(STANDARD_ERROR, text);
+    if (this.#logs !== null) return this.#logs.error.write(Buffer.from(text));
+    const rest = this.#isErrorWatched ? text : restOfWriteAtOnce(STANDARD_ERROR, text);
     if (rest.length === 0) return;
-    this.#firstBytesLeft = -Infinity;
     this.#watchError();
     process.stderr.write(rest);
   }

@@ -210,6 +210,28 @@ describe.skipIf(NODE === null)("the launcher under Node, neither bun nor cc on P
     expect(output).toBe("ready\nSIGTERM\n");
   });
 
+  test.skipIf(process.platform !== "linux")("under nohup and npx serves on when the terminal closes", async () => {
+    const main = `
+      const parentOf = (pid) => require("fs").readFileSync("/proc/" + pid + "/stat", "utf8").split(" ")[3];
+      const shell = parentOf(process.ppid);
+      // Twice the time in which the launcher notices that its shell is gone.
+      setInterval(() => parentOf(process.ppid) === shell || setTimeout(() => process.exit(console.log("on")), 500), 600);
+      console.log("ready");
+    `;
+    const root = makeTree("linked", main);
+    const child = Bun.spawn([Bun.which("sh")!, "-c", `node ${root}/engine/cli/launcher.mjs serve; true`], {
+      env: { PATH: join(root, "bin"), HOME: root, npm_command: "exec" },
+      stdio: ["ignore", "pipe", "ignore"],
+      detached: true,
+    });
+    let output = "";
+    for await (const chunk of child.stdout) {
+      output += new TextDecoder().decode(chunk);
+      if (output === "ready\n") process.kill(-child.pid, "SIGHUP");
+    }
+    expect(output).toBe("ready\non\n");
+  });
+
   test("waits for npm when it is stopped during the installation, and leaves no half of one", async () => {
     const root = makeTree("linked");
     writeJson(join(root, "package.json"), { version: "0.0.1", type: "module", dependencies: { snappy: "7.4.3" } });

@@ -20,7 +20,7 @@ test("a broker that is silent for a minute is killed and restarted, and one that
       state.isKilled = true;
       ended.resolve("SIGKILL");
     };
-    return { pid: 1, ended: ended.promise, send, kill };
+    return { pid: 1, ended: ended.promise, send, kill, cpuTicks: () => 0 };
   };
   const options = { slot: 2, storedNodeId: 2, assignment: () => ({}) as never, retriesFirstStart: true };
   const broker = new SupervisedBroker({ ...options, clock, logger: SILENT_LOGGER, spawn });
@@ -38,4 +38,18 @@ test("a broker that is silent for a minute is killed and restarted, and one that
   await pass(10);
   await until("it serves again", () => broker.state === "serving" && broker.restarts === 1);
   expect(processes.map(({ isKilled }) => isKilled)).toEqual([true, false]);
+});
+
+test("a silent broker that is starting is killed only once it has not used the CPU for a minute", async () => {
+  const clock = new ManualClock();
+  const process = { ticks: 0, kills: 0 };
+  const kill = () => void process.kills++;
+  const spawn = () => ({ pid: 1, ended: new Promise<never>(() => {}), send() {}, kill, cpuTicks: () => process.ticks });
+  const options = { slot: 2, storedNodeId: 2, assignment: () => ({}) as never, retriesFirstStart: true };
+  void new SupervisedBroker({ ...options, clock, logger: SILENT_LOGGER, spawn }).start();
+  for (; process.ticks < 20; process.ticks++) clock.advance(30_000);
+  clock.advance(55_000);
+  expect(process.kills).toBe(0);
+  clock.advance(15_000);
+  expect(process.kills).toBe(1);
 });

@@ -124,13 +124,19 @@ export class SupervisedBroker {
     return this.failure === null;
   }
 
-  /** Recovery may block a broker's loop for long, so a start has no deadline. */
+  /** Recovery may block a broker's loop for long, so during a start the use of the CPU counts as a sign of life. */
   #killIfSilent(running: OwnProcess<ToBroker>): Cancel {
     const { clock, logger } = this.#options;
-    let silentPolls = 0;
+    let [silentPolls, isAsking] = [0, false];
+    let ticks: number | null = null;
     return clock.every(POLL_MS, () => {
-      if (this.state === "starting") return;
-      if (silentPolls === 0) void this.ask("serving").then(() => (silentPolls = 0));
+      if (!isAsking) void this.ask("serving").then(() => ([silentPolls, isAsking] = [0, false]));
+      isAsking = true;
+      if (this.state === "starting") {
+        const before = ticks;
+        ticks = running.cpuTicks();
+        if (ticks === null || ticks !== before) silentPolls = 0;
+      }
       if (silentPolls++ !== SILENT_POLLS_MAX) return;
       logger.error("a broker has not responded for a minute, and is killed", { slot: this.slot, nodeId: this.nodeId });
       running.kill();
@@ -174,7 +180,8 @@ export class SupervisedBroker {
     }
     const end = await this.#process.ended.finally(this.#killIfSilent(this.#process));
     this.#process = null;
-    const isClean = end === 0 || (end === 1 && this.#isStartCancelled);
+    // systemd may signal a broker before it listens for signals.
+    const isClean = end === 0 || ((end === 1 || end === "SIGTERM") && this.#isStartCancelled);
     this.failure = isClean ? null : (reason ?? (typeof end === "number" ? `exit code ${end}` : `killed by ${end}`));
     for (const { resolve } of this.#questions.values()) resolve(null);
     this.#questions.clear();
