@@ -39,6 +39,9 @@ export class TlsRefused extends Error {
   override readonly name = "TlsRefused";
 }
 
+/** The peer has shown a certificate, so it does speak TLS. */
+export class CertificateRefused extends TlsRefused {}
+
 export function closedInHandshake(cause: unknown): TlsRefused {
   return new TlsRefused("the connection closed during the TLS handshake", { cause });
 }

@@ -14,7 +14,14 @@ import { JoinTarget } from "./join_target.ts";
 import { networkAddresses } from "../io/system/network_addresses.ts";
 import { checkControllerLogin, configWith } from "./member_settings.ts";
 import type { NodeOptions } from "./node.ts";
-import { OPENED, freeControllerPort, namedHost, nodeListener, memberStateProperties } from "./member_state.ts";
+import {
+  OPENED,
+  advertisedAddress,
+  freeControllerPort,
+  namedHost,
+  nodeListener,
+  memberStateProperties,
+} from "./member_state.ts";
 import type { Properties } from "./member_state.ts";
 import { writeMemberState } from "./member_state_file.ts";
 
@@ -87,7 +94,7 @@ export class Growth {
     const properties = memberStateProperties(config, store.nodeId, memberState);
     const member = this.#memberConfig(properties);
     // As a cluster member, the node must pass its own authentication and authorization.
-    await new JoinTarget(address, securityTowardsBrokers(member)).describe();
+    await new JoinTarget(advertisedAddress(config, address), securityTowardsBrokers(member)).describe();
     writeMemberState(store.disk, store.dir, memberState);
     this.#opened(member);
   }

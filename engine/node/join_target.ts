@@ -1,11 +1,12 @@
 import { METADATA_TOPIC_ID } from "../core/base/uuid.ts";
 import { Client } from "../cluster/client/client.ts";
 import type { ClientSecurity } from "../cluster/client/client_security.ts";
-import { ConnectionLost, HostUnknown } from "../cluster/client/connection_lost.ts";
+import { ConnectionClosed, ConnectionLost, HostUnknown } from "../cluster/client/connection_lost.ts";
 import { refuseError } from "../cluster/client/coordinators.ts";
 import { isRefusedByTls } from "../cluster/client/peer_security.ts";
 import { SystemClock, pause } from "../io/clock.ts";
 import type { Logger } from "../io/logger.ts";
+import { CertificateRefused } from "../io/tls_side.ts";
 import { Operation, includesOperation } from "../core/model/acl.ts";
 import { ErrorCode } from "../core/model/error_code.ts";
 import { UsageError } from "../core/model/errors.ts";
@@ -16,6 +17,7 @@ import { describeClusterRequest, describeClusterResponse } from "../core/wire/ap
 import { addRaftVoterRequest, addRaftVoterResponse } from "../core/wire/api/80_add_raft_voter.ts";
 import { describeQuorum, isTransient } from "../cluster/client/described_quorum.ts";
 import type { DescribedQuorum } from "../cluster/client/described_quorum.ts";
+import { speaksOtherProtocol } from "./join_mismatch.ts";
 
 export interface FoundCluster extends DescribedQuorum {
   readonly brokers: readonly (HostAndPort & { readonly brokerId: number; readonly isFenced: boolean })[];
@@ -25,6 +27,7 @@ export interface FoundCluster extends DescribedQuorum {
 
 const RESPONSE_MS_MAX = 10_000;
 const RETRY_MS = 50;
+const CLOSED_RETRY_MS = 500;
 /** A node closes its connections once when it becomes a cluster member. Repeated closes suggest TLS or SASL. */
 const CLOSINGS_MAX = 5;
 
@@ -38,6 +41,8 @@ export class JoinTarget {
   readonly name: string;
   readonly #address: HostAndPort;
   readonly #security: ClientSecurity;
+  /** In a row. A listener with SASL responds to ApiVersions, and closes at the next request. */
+  #closingsAfterGreeting = 0;
 
   constructor(address: HostAndPort, security: ClientSecurity) {
     this.name = formatHostAndPort(address.host, address.port);
@@ -49,7 +54,12 @@ export class JoinTarget {
     const options = { clientId: "millrace-join", clock: new SystemClock(), answerMsMax: responseMsMax };
     const client = await Client.connect({ ...this.#address, ...options, ...this.#security });
     try {
-      return await work(client);
+      const result = await work(client);
+      this.#closingsAfterGreeting = 0;
+      return result;
+    } catch (error) {
+      if (error instanceof ConnectionClosed) this.#closingsAfterGreeting++;
+      throw error;
     } finally {
       client.close();
     }
@@ -112,22 +122,31 @@ export class JoinTarget {
         return await work();
       } catch (error) {
         if (!isTransient(error)) throw error;
-        const text = `--join ${this.name}: ${error.message}`;
         // A connection that is closed during its TLS handshake looks like a refusal.
-        const isOfTls = isRefusedByTls(error);
-        closings = isOfTls || error.message.endsWith("is closed") ? closings + 1 : 0;
-        if (closings === CLOSINGS_MAX && !isOfTls) {
-          throw new UsageError(`${text}: it may require TLS or SASL: give a --config like that node's`);
+        closings = isRefusedByTls(error) || error instanceof ConnectionClosed ? closings + 1 : 0;
+        const advice = closings < CLOSINGS_MAX ? "" : this.#securityAdvice(error);
+        const text = `--join ${this.name}: ${error.message}${advice}`;
+        const isFinal = error instanceof HostUnknown || clock.monotonicMs() > untilMs;
+        if (isFinal || (closings > 0 && closings % CLOSINGS_MAX === 0 && (await this.#isMismatch(error)))) {
+          throw new UsageError(text, { cause: error });
         }
-        if (closings === CLOSINGS_MAX) {
-          const advice = "this node connects as it does between brokers, so the port must be that listener's";
-          throw new UsageError(`${text} (${advice})`, { cause: error });
-        }
-        if (error instanceof HostUnknown || clock.monotonicMs() > untilMs) throw new UsageError(text, { cause: error });
         if (turn === 0) logger.info("waiting for the cluster", { address: this.name, reason: error.message });
-        await pause(RETRY_MS);
+        if (closings === CLOSINGS_MAX) logger.warn("waiting for a node behind that port", { reason: text });
+        await pause(closings < CLOSINGS_MAX ? RETRY_MS : CLOSED_RETRY_MS);
       }
     }
+  }
+
+  /** Needs a response as evidence, because a proxy closes connections for as long as no node is behind it. */
+  async #isMismatch(error: Error): Promise<boolean> {
+    if (this.#closingsAfterGreeting >= CLOSINGS_MAX || error.cause instanceof CertificateRefused) return true;
+    return speaksOtherProtocol(this.#address, this.#security);
+  }
+
+  #securityAdvice(error: Error): string {
+    return isRefusedByTls(error)
+      ? " (this node connects as it does between brokers, so the port must be that listener's)"
+      : ": it may require TLS or SASL: give a --config like that node's";
   }
 
   #denied(permissions: string): UsageError {

@@ -44,6 +44,12 @@ export function namedHost(config: BrokerConfig): string | null {
   return isAnyHost(host) ? null : host;
 }
 
+/** The address that the node registers. Behind a port mapping, its port is not that of `address`. */
+export function advertisedAddress(config: BrokerConfig, address: HostAndPort): HostAndPort {
+  const { host, port } = config.listeners.advertised.get(nodeListener(config).name) ?? address;
+  return { host: isAnyHost(host) ? address.host : host, port: port || address.port };
+}
+
 /** Replaces the default loopback host with the address that other nodes use. */
 export function listeningHost(config: BrokerConfig, address: HostAndPort): string {
   const { host, name } = nodeListener(config);

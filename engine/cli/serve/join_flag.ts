@@ -30,6 +30,7 @@ import { besideOthers, hostTowards, returningAddress } from "./own_host.ts";
 import { checkReplaceable, replaceVoter } from "./replace_node.ts";
 import {
   OPENED,
+  advertisedAddress,
   bootstrapProperty,
   freeControllerPort,
   listeningHost,
@@ -112,8 +113,9 @@ async function joinAsNewNode(start: NodeStart, target: JoinTarget, first: Member
   const { config, flags, net } = start;
   const found = await target.describe();
   const draft = { ...first, address: await besideOthers(start, first.address, found.brokers) };
-  const replaced = isFurther(config) ? predecessorOf(start, found, draft.address) : flags.number("replace");
-  const nodeId = replaced ?? newId(config, found, draft.address);
+  const advertised = advertisedAddress(config, draft.address);
+  const replaced = isFurther(config) ? predecessorOf(start, found, advertised) : flags.number("replace");
+  const nodeId = replaced ?? newId(config, found, advertised);
   if (replaced !== undefined) await checkReplaceable(target, found, replaced);
   await target.open(found, draft.address.port);
   const host = listeningHost(config, draft.address);

@@ -4,6 +4,7 @@ import { isIP } from "node:net";
 import { UsageError } from "../../core/model/errors.ts";
 import { isLoopback } from "../../core/config/listener.ts";
 import type { HostAndPort } from "../../core/config/member_config.ts";
+import { dialTargets } from "../../io/runtime/local_routes.ts";
 import { networkAddresses } from "../../io/system/network_addresses.ts";
 import { ownAddress } from "./node_start.ts";
 import type { NodeStart } from "./node_start.ts";
@@ -52,8 +53,9 @@ export async function besideOthers(
 }
 
 /** The address of this machine on the way there. To connect a datagram socket sends nothing. */
-export async function hostTowards({ net }: NodeStart, { host, port }: HostAndPort): Promise<string> {
-  const addresses = await net.resolve(host);
+export async function hostTowards({ net }: NodeStart, peer: HostAndPort): Promise<string> {
+  const { host } = peer;
+  const { addresses, port } = await dialTargets(peer, (name) => net.resolve(name));
   const address = addresses.find((each) => !each.includes(":")) ?? addresses[0];
   if (address === undefined) throw new UsageError(`--join: cannot resolve the host ${host}`);
   const socket = createSocket(address.includes(":") ? "udp6" : "udp4");

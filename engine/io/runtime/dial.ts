@@ -3,10 +3,13 @@ import { connectAddress, lookup } from "../bun/tcp.ts";
 import { connectFailure } from "../connect_failure.ts";
 import { NetError } from "../net.ts";
 import type { TcpEvents, TcpStream } from "../tcp_stream.ts";
+import { dialTargets } from "./local_routes.ts";
 import { watchLookup } from "./slow_lookups.ts";
 
 /** Connects to one numeric address. */
 export type ConnectAddress = (address: string, events: TcpEvents) => Promise<TcpStream>;
+
+export type ConnectEndpoint = (address: string, port: number, events: TcpEvents) => Promise<TcpStream>;
 
 /** The head start that an address has over the next one of the same host (RFC 8305). */
 const NEXT_ADDRESS_MS = 250;
@@ -22,17 +25,22 @@ export function hasPendingDials(): boolean {
 
 /** Rejects with the system's error, such as ECONNREFUSED, if the connect fails. */
 export function connectTcp(host: string, port: number, events: TcpEvents): Promise<TcpStream> {
-  return dial(host, port, events, (address, own) => connectAddress(address, port, own));
+  return dial(host, port, events, connectAddress);
 }
 
 /**
  * The common part of all system dialers. It resolves `host` for every connection, and rejects with ECONNREFUSED only if
  * every address of the host has really refused.
  */
-export async function dial(host: string, port: number, events: TcpEvents, connect: ConnectAddress): Promise<TcpStream> {
-  const addresses = NUMERIC_HOST.test(host) ? [host] : await resolveFor(events, host);
+export async function dial(
+  host: string,
+  advertisedPort: number,
+  events: TcpEvents,
+  connect: ConnectEndpoint,
+): Promise<TcpStream> {
+  const { addresses, port } = await dialTargets({ host, port: advertisedPort }, (name) => resolveFor(events, name));
   return dialFirst(addresses, events, (address, own) =>
-    tracked(connect(address, own)).catch(async (error: unknown) => {
+    tracked(connect(address, port, own)).catch(async (error: unknown) => {
       if (error instanceof NetError || codeOf(error) !== "ECONNREFUSED") throw error;
       const code = await connectFailure(loadNative(), address, port);
       throw new NetError(code, `cannot connect to ${address} port ${port} (${code})`);
@@ -41,6 +49,7 @@ export async function dial(host: string, port: number, events: TcpEvents, connec
 }
 
 function resolveFor(events: TcpEvents, host: string): Promise<string[]> {
+  if (NUMERIC_HOST.test(host)) return Promise.resolve([host]);
   events.onLookup?.(true);
   return tracked(resolve(host)).finally(() => events.onLookup?.(false));
 }

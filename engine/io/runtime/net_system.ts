@@ -110,9 +110,9 @@ export class SystemNet implements Net {
       // The reactor knows no zones of IPv6 addresses.
       connect: (host, port, events) => reactor === null || host.includes("%")
         ? connectTcp(host, port, events)
-        : dial(host, port, events, (address, own) => events.borrows === true
-          ? borrowingStreams().connect(reactor, { address, port }, own)
-          : ReactorStream.connect(reactor, address, port, own)),
+        : dial(host, port, events, (address, toPort, own) => events.borrows === true
+          ? borrowingStreams().connect(reactor, { address, port: toPort }, own)
+          : ReactorStream.connect(reactor, address, toPort, own)),
     };
   }
 

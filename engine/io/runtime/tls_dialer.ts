@@ -2,7 +2,7 @@ import { loadNative } from "../../../native/native.ts";
 import { connectTls } from "../bun/tls_stream.ts";
 import { connectAssembling } from "../reactor/assembling_stream.ts";
 import type { Dialer, TcpEvents, TcpStream } from "../tcp_stream.ts";
-import { TlsRefused } from "../tls_side.ts";
+import { CertificateRefused, TlsRefused } from "../tls_side.ts";
 import { dial } from "./dial.ts";
 import { SystemNet } from "./net_system.ts";
 import type { TlsIdentity } from "./tls_context.ts";
@@ -20,8 +20,8 @@ export function tlsDialer(identity: TlsIdentity, checksHost: boolean): Dialer {
   const isHarmless = (code: string): boolean => code === OTHER_HOST && !checksHost;
   return {
     connect: (host, port, events) =>
-      dial(host, port, events, async (address, own) => {
-        const target = { host, address, port };
+      dial(host, port, events, async (address, toPort, own) => {
+        const target = { host, address, port: toPort };
         const onThreads = (borrower: TcpEvents): Promise<TcpStream | null> =>
           connectOnThreads(identity, checksHost, target, borrower);
         let stream: TcpStream | null = null;
@@ -36,7 +36,9 @@ export function tlsDialer(identity: TlsIdentity, checksHost: boolean): Dialer {
 export function ownTlsDialer(identity: TlsIdentity): Dialer {
   return {
     connect: (host, port, events) =>
-      dial(host, port, events, (address, own) => connectOnLoop(identity, () => true, { host, address, port }, own)),
+      dial(host, port, events, (address, toPort, own) =>
+        connectOnLoop(identity, () => true, { host, address, port: toPort }, own),
+      ),
   };
 }
 
@@ -65,16 +67,20 @@ function connectOnLoop(
   events: TcpEvents,
 ): Promise<TcpStream> {
   const validate = (found: string | null): Error | null => {
-    const code = trustsNobody ? "NO_TRUST_STORE" : found;
-    return code === null || isHarmless(code) ? null : new TlsRefused(refusalText(code, target.host));
+    const code = trustsNobody && !isDisconnect(found) ? "NO_TRUST_STORE" : found;
+    return code === null || isHarmless(code) ? null : refusalOf(code, target.host);
   };
   return connectTls({ ...target, context, validate }, events);
 }
 
-function refusalText(code: string, host: string): string {
-  if (code === OTHER_HOST) return `its certificate is not for ${host}`;
-  // An errno name, which has no underscore, means that the peer disconnected or used another protocol.
-  if (/^E[A-Z]+$/.test(code))
-    return "that port has no TLS, has no common TLS version or cipher, or requires a certificate";
-  return `its certificate is not trusted (${code}): add its CA to ssl.truststore.location`;
+/** An errno name, which has no underscore, means that the peer disconnected or used another protocol. */
+function isDisconnect(code: string | null): boolean {
+  return /^E[A-Z]+$/.test(code ?? "");
+}
+
+function refusalOf(code: string, host: string): TlsRefused {
+  if (code === OTHER_HOST) return new CertificateRefused(`its certificate is not for ${host}`);
+  if (isDisconnect(code))
+    return new TlsRefused("that port has no TLS, has no common TLS version or cipher, or requires a certificate");
+  return new CertificateRefused(`its certificate is not trusted (${code}): add its CA to ssl.truststore.location`);
 }

@@ -67,7 +67,7 @@ test(
 );
 
 test(
-  "a connection that closes during the TLS handshake is tried again, but not for long",
+  "a connection that closes during the TLS handshake is tried again until the timeout",
   async () => {
     const [joining, keys] = [machine(), `${first.dir}-closing`];
     await printed(["secure", keys, "--host", "localhost"]);
@@ -75,8 +75,9 @@ test(
     await using server = createServer((socket) => socket.once("data", () => (connections++, socket.destroy())));
     await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
     const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
-    expect(await joining.refusal("--config", `${keys}/server.properties`, "--join", address)).toMatch(/^1: .*TLS/);
-    expect(connections).toBe(5);
+    const flags = ["--join", address, "--set", "initial.broker.registration.timeout.ms=1000"];
+    expect(await joining.refusal("--config", `${keys}/server.properties`, ...flags)).toMatch(/^1: .*TLS/);
+    expect(connections).toBeGreaterThan(1);
   },
   TIMEOUT_MS,
 );

@@ -6,6 +6,7 @@ import { FIRST_SLOT } from "../../../core/config/machine_config.ts";
 import type { HostAndPort } from "../../../core/config/member_config.ts";
 import { UsageError } from "../../../core/model/errors.ts";
 import type { Listener, Net } from "../../../io/net.ts";
+import type { LocalRoute } from "../../../io/runtime/local_routes.ts";
 import { systemDisk } from "../../../io/system/disk_system.ts";
 import { releaseVersion } from "../../../io/system/version.ts";
 import { configWith } from "../../../node/member_settings.ts";
@@ -20,6 +21,7 @@ import type { NodePlan } from "../serve_node.ts";
 import { checkNewDirectory, holdPorts, isNewBroker } from "./added_slots.ts";
 import { configOf } from "./assigned_config.ts";
 import type { MachinePlan } from "./machine_plan.ts";
+import { machineRoutes } from "./machine_routes.ts";
 import type { Assignment, FirstPlace } from "./messages.ts";
 import { checkSlotPorts, firstAddress, furtherProperties } from "./slot_properties.ts";
 import type { SupervisedBroker } from "./supervised_broker.ts";
@@ -77,6 +79,10 @@ export class Assignments {
     return firstAddress(this.#settings.node.config, place);
   }
 
+  routes(place: FirstPlace): LocalRoute[] {
+    return machineRoutes(this.#settings.node.config, place, this.#settings.machine.slots);
+  }
+
   /** Has the credentials that the brokers use with each other. */
   clientConfig(place: FirstPlace): BrokerConfig {
     const { config } = this.#settings.node;
@@ -94,6 +100,7 @@ export class Assignments {
       wasEmpty: this.#wasEmpty && serving === null,
       problems: log.settings.problems,
       page: serving?.page ?? null,
+      routes: [],
     };
   }
 
@@ -117,6 +124,7 @@ export class Assignments {
       scramUsers: null,
       problems: [],
       page: null,
+      routes: this.routes(place),
     };
   }
 

@@ -2,6 +2,7 @@
 import type { Listener } from "../../../core/config/listener.ts";
 import type { HostAndPort } from "../../../core/config/member_config.ts";
 import type { Problem } from "../../../core/model/problem.ts";
+import type { LocalRoute } from "../../../io/runtime/local_routes.ts";
 import type { Properties } from "../../../node/member_state.ts";
 import type { Health } from "../../../server/net/health.ts";
 import type { FlagValues } from "../../../tools/shell/command.ts";
@@ -24,6 +25,8 @@ export interface Assignment extends Omit<NodePlan, "flags" | "config"> {
   /** The supervisor's warnings about the configuration, for /health and the web UI. */
   readonly problems: readonly Problem[];
   readonly page: PageAddress | null;
+  /** As far as they are known. A "routes" message replaces them. */
+  readonly routes: readonly LocalRoute[];
 }
 
 /** What the further brokers derive their addresses from. It is known once the first has found its place. */
@@ -65,6 +68,7 @@ export type Question = keyof Answers;
 
 export type ToBroker =
   | { readonly kind: "start"; readonly assignment: Assignment }
+  | { readonly kind: "routes"; readonly routes: readonly LocalRoute[] }
   | { readonly kind: "ask"; readonly question: Question }
   | { readonly kind: "stop"; readonly signal: string };
 

@@ -87,7 +87,7 @@ export function furtherProperties(
   return own;
 }
 
-function shifted(listeners: readonly Listener[], config: BrokerConfig, slot: number): Listener[] {
+export function shifted(listeners: readonly Listener[], config: BrokerConfig, slot: number): Listener[] {
   const offset = config.number("machine.port.step") * (slot - FIRST_SLOT);
   return listeners.map(({ host, name, port }) => ({ name, host, port: port + offset }));
 }

@@ -109,6 +109,10 @@ export class SupervisedBroker {
     return this.#questions.get(question)!.promise as Promise<Answers[Q] | null>;
   }
 
+  setRoutes(routes: Assignment["routes"]): void {
+    this.#process?.send({ kind: "routes", routes });
+  }
+
   /** For a broker whose turn to stop comes later. */
   stopRestarting(): void {
     this.#lifetime.stop();

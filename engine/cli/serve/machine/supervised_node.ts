@@ -1,7 +1,9 @@
 /** The process of one broker under a supervisor. It prints no ready line and opens no health port. */
+import { FIRST_SLOT } from "../../../core/config/machine_config.ts";
 import { UsageError } from "../../../core/model/errors.ts";
 import { ignore } from "../../../io/async/wait.ts";
 import { processorShare, shareMachine } from "../../../io/machine_share.ts";
+import { setLocalRoutes } from "../../../io/runtime/local_routes.ts";
 import { systemPlatform } from "../../../io/runtime/system_platform.ts";
 import { releaseVersion } from "../../../io/system/version.ts";
 import { Flags } from "../../../tools/shell/command.ts";
@@ -17,6 +19,7 @@ import { serveNode } from "../serve_node.ts";
 import type { NodeOwner, ReadyNode } from "../serve_node.ts";
 import { keepPageAddress } from "../serve_page.ts";
 import { configOf } from "./assigned_config.ts";
+import { machineRoutes } from "./machine_routes.ts";
 import type { Answers, Assignment, FromBroker, Question, ServingBroker, ToBroker } from "./messages.ts";
 import { placeOf } from "./slot_properties.ts";
 
@@ -36,7 +39,11 @@ export async function serveSupervised(terminal: Terminal): Promise<number> {
   const stop = Promise.withResolvers<string>();
   let isStoppable = false;
   const onMessage = async (message: ToBroker): Promise<void> => {
-    if (message.kind === "start") return assigned.resolve(message.assignment);
+    if (message.kind === "routes") return setLocalRoutes(message.routes);
+    if (message.kind === "start") {
+      setLocalRoutes(message.assignment.routes);
+      return assigned.resolve(message.assignment);
+    }
     // A broker that is still looking for its cluster has nothing open.
     if (message.kind === "stop") return isStoppable ? stop.resolve(message.signal) : process.exit(1);
     const { question } = message;
@@ -85,7 +92,12 @@ function serveAssignment(
   return serveNode({ ...assignment, flags, config: configOf(assignment) }, platform, log, {
     ...channel,
     configWith: (place) => configOf(assignment, place),
-    placed: (config) => void send({ kind: "placed", place: placeOf(config, platform.hostName) }),
+    placed(config) {
+      const place = placeOf(config, platform.hostName);
+      // The first broker connects to its own controller before the supervisor can respond.
+      if (assignment.slot === FIRST_SLOT) setLocalRoutes(machineRoutes(config, place, [FIRST_SLOT]));
+      void send({ kind: "placed", place });
+    },
     ready: (ready) => void send({ kind: "ready", broker: described(ready) }),
     removed: ({ broker, nodeId }) =>
       void send({ kind: "removed", replicas: broker!.store.image.tally.replicasOn(nodeId) }),

@@ -8,6 +8,7 @@ import { Lifetime } from "../../../io/async/lifetime.ts";
 import { spawnSelf } from "../../../io/bun/programs.ts";
 import { keepingAlive } from "../../../io/keep_alive.ts";
 import type { Platform } from "../../../io/platform.ts";
+import { setLocalRoutes } from "../../../io/runtime/local_routes.ts";
 import { systemDisk } from "../../../io/system/disk_system.ts";
 import { imageIn } from "../../../tools/salvage/stored_image.ts";
 import type { Terminal } from "../../../tools/shell/command.ts";
@@ -100,7 +101,7 @@ class Supervisor implements Machine {
         assignment: () =>
           slot === FIRST_SLOT ? this.#assignments.first(broker) : this.#assignments.further(slot, this.#place!),
         retriesFirstStart: slot > FIRST_SLOT && !machine.added.includes(slot),
-        ...(slot === FIRST_SLOT && { placed: (place) => this.#placed.resolve((this.#place = place)) }),
+        ...(slot === FIRST_SLOT && { placed: (place) => this.#setPlace(place) }),
       });
       return broker;
     });
@@ -117,6 +118,15 @@ class Supervisor implements Machine {
       throw error;
     }
     return (await this.#stop(signal)) ? 0 : 1;
+  }
+
+  /** The place changes when a single node becomes a cluster, and opens its controller's port. */
+  #setPlace(place: FirstPlace): void {
+    this.#place = place;
+    const routes = this.#assignments.routes(place);
+    setLocalRoutes(routes);
+    for (const broker of this.brokers) broker.setRoutes(routes);
+    this.#placed.resolve(place);
   }
 
   /** Resolves when the cluster has removed every broker. */
