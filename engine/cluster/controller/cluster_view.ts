@@ -1,3 +1,4 @@
+import { effectiveMinIsr } from "../../core/model/min_isr.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
 import { leaseEpoch } from "../metadata/ack_leases.ts";
 import { hasElr } from "../metadata/eligible_leaders.ts";
@@ -64,7 +65,7 @@ export class ClusterView {
     const config = this.#configOf(topic);
     return {
       canLead: (id) => this.isInService(id) && this.#isOnline(id, partition),
-      minIsr: Math.min(config.minInsyncReplicas, topic.partitions[0]!.replicas.length),
+      minIsr: effectiveMinIsr(config.minInsyncReplicas, partition),
       hasElr: hasElr(this.image),
       election: election ?? (config.uncleanLeaderElectionEnable ? "unclean" : "online"),
       isAwaited: (id) => this.#hasStoppedWithLease(id, topic.id),

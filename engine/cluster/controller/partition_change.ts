@@ -36,7 +36,7 @@ export interface PartitionEdit {
 export interface PartitionRules {
   /** Whether the broker is in service and the replica's directory is online. */
   readonly canLead: (brokerId: number) => boolean;
-  /** min.insync.replicas, capped at the number of replicas. */
+  /** See `effectiveMinIsr`. */
   readonly minIsr: number;
   /** Whether eligible leaders are remembered (KIP-966). */
   readonly hasElr: boolean;

@@ -1,3 +1,4 @@
+import { effectiveMinIsr } from "../../core/model/min_isr.ts";
 import { MIN_ISR_CONFIG } from "../metadata/eligible_leaders.ts";
 import type { MetadataImage, PartitionImage, TopicImage } from "../metadata/image.ts";
 import { ConfigResourceType } from "../metadata/image.ts";
@@ -49,9 +50,9 @@ function canDoWithout(image: MetadataImage, nodeId: number, isStalled: boolean):
   return hasShared || !isStalled;
 }
 
-function hasEnoughOthers({ isr, leader, replicas }: PartitionImage, nodeId: number, minIsr: number): boolean {
-  const others = isr.filter((id) => id !== nodeId).length;
-  return leader >= 0 && others >= Math.max(1, Math.min(minIsr, replicas.length));
+function hasEnoughOthers(partition: PartitionImage, nodeId: number, minIsr: number): boolean {
+  const others = partition.isr.filter((id) => id !== nodeId).length;
+  return partition.leader >= 0 && others >= effectiveMinIsr(minIsr, partition);
 }
 
 export function minIsrOf(image: MetadataImage, topic: TopicImage): number {

@@ -1,3 +1,4 @@
+import { effectiveMinIsr } from "../../core/model/min_isr.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { ConfigSource } from "../../core/config/config_definition.ts";
 import type { MetadataImage } from "./image.ts";
@@ -38,8 +39,8 @@ export function* minIsrChange(
   const version = partitionVersion(image.features.get(METADATA_VERSION_FEATURE)!);
   for (const topic of topicName === null ? image.topics() : [image.topic(topicName)]) {
     for (const [partitionId, partition] of topic?.partitions.entries() ?? []) {
-      const { eligibleLeaderReplicas, isr, lastKnownElr, leader, replicas } = partition;
-      const mayCommit = leader >= 0 && isr.length >= Math.min(minIsr, replicas.length);
+      const { eligibleLeaderReplicas, isr, lastKnownElr, leader } = partition;
+      const mayCommit = leader >= 0 && isr.length >= effectiveMinIsr(minIsr, partition);
       if (!mayCommit || eligibleLeaderReplicas.length + lastKnownElr.length === 0) continue;
       const value = { ...NO_CHANGE, eligibleLeaderReplicas: [], lastKnownElr: [], topicId: topic!.id, partitionId };
       yield stepOf({ kind: "partitionChange", version, value });

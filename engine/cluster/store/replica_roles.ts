@@ -1,3 +1,4 @@
+import { effectiveMinIsr } from "../../core/model/min_isr.ts";
 import { probe } from "../../core/base/probes.ts";
 import type { Clock } from "../../io/clock.ts";
 import { isExtraReplica } from "../metadata/extra_replica.ts";
@@ -116,6 +117,8 @@ export class ReplicaRoles {
       partition.becomeLeader(leaderEpoch);
       return;
     }
+    // Kafka's controllers count the new replicas too, and an eligible leader replica must not miss a commit.
+    const counted = eligibleLeaderReplicas.length > 0 ? { replicas, addingReplicas: [] } : state;
     partition.lead(leaderEpoch, {
       nodeId,
       clock,
@@ -127,7 +130,7 @@ export class ReplicaRoles {
       addingReplicas,
       leases,
       watch: replication.sickPeers ?? undefined,
-      minIsr: Math.min(partition.log.config.minInsyncReplicas, replicas.length),
+      minIsr: effectiveMinIsr(partition.log.config.minInsyncReplicas, counted),
       isEligible: (id, epoch) => this.#isEligible(id, epoch),
       highWatermark: this.#recalledHighWatermark(partition),
       onOutsider: () => replication.look(partition),

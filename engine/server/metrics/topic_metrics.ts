@@ -1,3 +1,4 @@
+import { effectiveMinIsr } from "../../core/model/min_isr.ts";
 import type { Turn } from "../../io/async/turn.ts";
 import { unfencedBrokers } from "../../cluster/metadata/image.ts";
 import type { PartitionImage, TopicImage } from "../../cluster/metadata/image.ts";
@@ -132,7 +133,7 @@ export class TopicMetrics {
     counts.held++;
     if (leader !== this.#store.nodeId) return;
     counts.led++;
-    const minIsr = Math.min(minInsyncReplicas, replicas.length);
+    const minIsr = effectiveMinIsr(minInsyncReplicas, image);
     // Replicas that are being added do not count as missing.
     if (isr.length < replicas.length - addingReplicas.length) counts.underReplicated++;
     if (isr.length < minIsr) counts.underMinIsr++;

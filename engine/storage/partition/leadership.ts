@@ -66,7 +66,7 @@ export interface FollowerFetch {
 /** The partition as the metadata has it. */
 export interface ReplicaState extends ReplicaSet {
   readonly partitionEpoch: number;
-  /** min.insync.replicas, capped at the number of replicas. */
+  /** See `effectiveMinIsr`. */
   readonly minIsr: number;
 }
 

@@ -1,3 +1,4 @@
+import { effectiveMinIsr } from "../../core/model/min_isr.ts";
 import { impairmentText } from "../../core/model/impairment.ts";
 import type { ImpairedBroker } from "../../core/model/impairment.ts";
 import { majorityOf, sicknessAdvice, symptomText } from "../../core/model/sickness.ts";
@@ -34,6 +35,8 @@ export interface PartitionState {
   readonly leader: number;
   readonly replicas: readonly number[];
   readonly isr: readonly number[];
+  /** Absent: none. */
+  readonly addingReplicas?: readonly number[];
   readonly minInSync: number;
 }
 
@@ -136,7 +139,8 @@ function* partitionRisks(state: ClusterState): Generator<Risk> {
     yield { kind: "down", what, advice: replicaAdvice(leaderless, state) };
   }
   const led = partitions.filter(({ leader }) => leader >= 0);
-  const isShort = ({ isr, minInSync, replicas }: PartitionState) => isr.length < Math.min(minInSync, replicas.length);
+  const isShort = ({ addingReplicas = [], isr, minInSync, replicas }: PartitionState): boolean =>
+    isr.length < effectiveMinIsr(minInSync, { addingReplicas, replicas });
   const short = led.filter(isShort);
   if (short.length > 0) {
     const what = `${counted(short)} fewer replicas in sync than min.insync.replicas: acks=all fails`;

@@ -98,8 +98,8 @@ export async function describeCluster(context: RequestContext): Promise<ClusterV
     if (turn.isOver) await turn.next();
     if (!may(context, DESCRIBE_TOPIC, topic.name)) continue;
     const minInSync = store.logConfigOf(topic).minInsyncReplicas;
-    topic.partitions.forEach(({ isr, leader, replicas }, partition) =>
-      partitions.push({ topic: topic.name, partition, leader, replicas, isr, minInSync }),
+    topic.partitions.forEach(({ addingReplicas, isr, leader, replicas }, partition) =>
+      partitions.push({ topic: topic.name, partition, leader, replicas, addingReplicas, isr, minInSync }),
     );
   }
   const firsts = firstBrokersOf(store.image.brokers);

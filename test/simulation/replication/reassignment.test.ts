@@ -52,6 +52,35 @@ test("one that cannot get there is listed, and goes back when it is cancelled", 
   expect(harness.produce("t", "two")).toMatchObject({ errorCode: 0, baseOffset: 1 });
 });
 
+test.each([
+  { from: [1], to: [4], minIsr: 2 },
+  { from: [1], to: [1, 2, 4], minIsr: 3 },
+  { from: [1, 2], to: [1, 4], minIsr: 3 },
+])("a replica that is being added does not raise the minimum ISR: %j", ({ from, minIsr, to }) => {
+  const harness = new ClusterHarness(14, 4, SOON);
+  harness.createTopic("t", [from], { "min.insync.replicas": String(minIsr) });
+  expect(harness.produce("t", "one").errorCode).toBe(0);
+  harness.node(4).kill();
+  expect(reassign(harness, [...to])).toBe(0);
+  harness.until(() => harness.node(1).store!.image.topic("t")!.partitions[0]!.addingReplicas.includes(4));
+  expect(harness.produce("t", "two")).toMatchObject({ errorCode: 0, baseOffset: 1 });
+  harness.world.wait(harness.node(4).start());
+  harness.until(() => harness.partition("t").addingReplicas.length === 0);
+  expect(harness.valuesAt(4, "t")).toEqual(["one", "two"]);
+});
+
+test("a new replica that falls behind while its leader commits alone is no eligible leader", () => {
+  const harness = new ClusterHarness(15, 4, SOON);
+  harness.createTopic("t", [[1]], { "min.insync.replicas": "2" });
+  harness.node(4).kill();
+  expect(reassign(harness, [2, 4])).toBe(0);
+  harness.until(() => harness.partition("t").isr.includes(2));
+  harness.node(2).kill();
+  harness.until(() => !harness.node(1).store!.image.topic("t")!.partitions[0]!.isr.includes(2));
+  expect(harness.partition("t").eligibleLeaderReplicas).toEqual([]);
+  expect(harness.produce("t", "one").errorCode).toBe(0);
+});
+
 test("a broker that was away while its replica moved deletes it when it is back", () => {
   const harness = new ClusterHarness(13, 4, SOON);
   harness.createTopic("t", [[1, 2, 3]]);

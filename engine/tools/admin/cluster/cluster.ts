@@ -1,4 +1,5 @@
 import { didYouMean } from "../../../core/base/spelling.ts";
+import { keyOf } from "../../../cluster/balance/layout.ts";
 import type { Cluster } from "../../../cluster/client/cluster.ts";
 import { ConnectionLost } from "../../../cluster/client/connection_lost.ts";
 import { SystemClock } from "../../../io/clock.ts";
@@ -18,6 +19,7 @@ import type { Command, Flags, Terminal } from "../../shell/command.ts";
 import { CONNECTION_FLAGS, withCluster } from "../../shell/connection_flags.ts";
 import { warningLine } from "../../shell/error_line.ts";
 import { tableText } from "../../shell/table.ts";
+import { currentReassignments } from "../replicas/reassignments.ts";
 import { configsOf } from "../topics/topic_description.ts";
 
 const REACH_MS_MAX = 3_000;
@@ -87,12 +89,17 @@ async function stateOf(cluster: Cluster): Promise<State> {
     cluster,
     topics.map(({ name }) => name),
   );
+  // Only the controller knows them, and this command must work without one.
+  const controllers = await queryQuorum(cluster);
+  const running = controllers.quorum === null ? [] : await currentReassignments(cluster).catch(() => []);
+  const adding = new Map(running.map((each) => [keyOf(each), each.addingReplicas]));
   const partitions = topics.flatMap(({ name: topic, partitions: all }) =>
     all.map((each): PartitionState => ({
       topic,
       partition: each.partitionIndex,
       leader: each.leaderId,
       replicas: each.replicaNodes,
+      addingReplicas: adding.get(keyOf({ topic, partition: each.partitionIndex })) ?? [],
       isr: each.isrNodes,
       minInSync: configs.get(topic)!.minInSync,
     })),
@@ -124,7 +131,7 @@ async function stateOf(cluster: Cluster): Promise<State> {
       )),
     ].sort((one, other) => one.id - other.id),
     partitions,
-    ...(await queryQuorum(cluster)),
+    ...controllers,
   };
 }
 
