@@ -32,25 +32,33 @@ export class ClockReports {
     this.#reports.set(brokerId, { offsetMs: wallMs === null ? null : wallMs - atMs, atMs });
   }
 
-  /** The median of the clocks: both middle ones if their number is even. `brokers` are the registered ones. */
-  clusterTime(brokers: { keys(): Iterable<number> }): ClusterTime {
+  /**
+   * The median of the clocks: both middle ones if their number is even. `machinesOf` gives the machine of each
+   * registered broker, since the brokers of one machine have one clock.
+   */
+  clusterTime(machinesOf: () => ReadonlyMap<number, number>): ClusterTime {
     const nowMs = this.#clock.monotonicMs();
-    const others = () => [...brokers.keys()].filter((id) => id !== this.#ownBrokerId);
+    const others = (): number[][] => {
+      const machines = machinesOf();
+      const all = Map.groupBy(machines.keys(), (id) => machines.get(id));
+      return [...all.values()].filter((ids) => ids.every((id) => id !== this.#ownBrokerId));
+    };
     if (nowMs - this.#sortedAtMs >= SORT_INTERVAL_MS) this.#sort(others(), nowMs);
     const offsets = this.#sortedOffsets;
     if (offsets.length < 2) {
-      return { kind: others().every((id) => this.#reports.get(id)?.offsetMs === null) ? "uncompared" : "unknown" };
+      const reportsNone = (id: number): boolean => this.#reports.get(id)?.offsetMs === null;
+      return { kind: others().flat().every(reportsNone) ? "uncompared" : "unknown" };
     }
     const middle = (offsets.length - 1) / 2;
     const timeAt = (index: number): number => Math.floor(nowMs + offsets[index]!);
     return { kind: "between", earliestMs: timeAt(Math.floor(middle)), latestMs: timeAt(Math.ceil(middle)) };
   }
 
-  #sort(brokerIds: readonly number[], nowMs: number): void {
+  #sort(machines: readonly (readonly number[])[], nowMs: number): void {
     const offsets = [this.#clock.wallMs() - nowMs];
-    for (const id of brokerIds) {
-      const report = this.#reports.get(id);
-      if (report?.offsetMs != null && nowMs - report.atMs <= REPORT_AGE_MS_MAX) offsets.push(report.offsetMs);
+    for (const ids of machines) {
+      const [latest] = ids.flatMap((id) => this.#reports.get(id) ?? []).sort((one, other) => other.atMs - one.atMs);
+      if (latest?.offsetMs != null && nowMs - latest.atMs <= REPORT_AGE_MS_MAX) offsets.push(latest.offsetMs);
     }
     this.#sortedOffsets = offsets.sort((one, other) => one - other);
     this.#sortedAtMs = nowMs;

@@ -1,3 +1,4 @@
+import { failureUnitsOf } from "../metadata/plans/failure_domains.ts";
 import { assert } from "../../core/base/assert.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
@@ -396,7 +397,7 @@ export class Controller {
       isFenced: now?.epoch !== registeredAt || now.fenced || this.#sessions.isFenced(brokerId),
       shouldShutDown: step === "go",
       handsOver: true,
-      time: this.#clocks.clusterTime(metadata.latest.brokers),
+      time: this.#clocks.clusterTime(() => failureUnitsOf(metadata.latest.brokers)),
       sickBrokers: this.sickBrokers,
       trialTarget: this.#sick.volumes.trialTarget,
       saturatedIds: this.#sick.volumes.saturatedIds,

@@ -1,7 +1,9 @@
+import { FIRST_SLOT } from "../../core/config/machine_config.ts";
 import { DiskFault } from "../../core/model/errors.ts";
 import type { ExpiryClock } from "../../io/expiry_clock.ts";
 import type { HoldState } from "../../io/retention_hold.ts";
 import { CLOCK_NOTE_FILE, formatClockNote, guessLastRun, readClockNote } from "../../storage/directory/clock_note.ts";
+import { firstDirectory } from "../../storage/directory/machine_directory.ts";
 import type { DirectoryPlace } from "./several_directories.ts";
 
 /** After a crash this counts as downtime, so it is well below DOWNTIME_MS_MAX. */
@@ -14,12 +16,16 @@ export class ClockMemory {
   #noted: HoldState | null;
   #writing: Promise<void> | null = null;
 
-  /** Before anything expires. `logPlace` is one of log.dirs. Throws DiskFault. */
-  constructor(expiry: ExpiryClock, place: DirectoryPlace, logPlace: DirectoryPlace) {
+  /** Before anything expires. `logPlace` is one of log.dirs, and `slot` is machine.slot. Throws DiskFault. */
+  constructor(expiry: ExpiryClock, place: DirectoryPlace, logPlace: DirectoryPlace, slot: number) {
     this.#expiry = expiry;
     this.#place = place;
     this.#noted = readClockNote(place.disk, place.dir);
-    const last = this.#noted ?? (logPlace.disk.fault === null ? guessLastRun(logPlace.disk, logPlace.dir) : null);
+    // A broker that `--brokers` has just added gets its partitions from the first, with what that one holds back.
+    const ofFirst = (): HoldState | null =>
+      slot > FIRST_SLOT ? readClockNote(place.disk, firstDirectory(place.dir, slot)) : null;
+    const last =
+      this.#noted ?? ofFirst() ?? (logPlace.disk.fault === null ? guessLastRun(logPlace.disk, logPlace.dir) : null);
     if (last !== null) expiry.hold.resume(last);
   }
 

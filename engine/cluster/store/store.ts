@@ -106,8 +106,9 @@ export class Store implements MetadataAccess {
     this.peers = parts.peers;
     this.controller = parts.controller ?? null;
     const { expiry } = parts.environment;
-    this.#clockMemory = new ClockMemory(expiry, parts.places[0]!, this.logDirectories[0]!);
     const { config, roles } = parts;
+    const slot = config.number("machine.slot");
+    this.#clockMemory = new ClockMemory(expiry, parts.places[0]!, this.logDirectories[0]!, slot);
     const { clock, logger } = options;
     const released = (topicId: Uuid): void => this.#topics.reopen(topicId);
     const ofTier = { host: this, config, logger, directory, released, objects: options.objects };

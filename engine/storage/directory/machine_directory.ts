@@ -14,6 +14,11 @@ export function slotDirectory(dir: string, slot: number): string {
   return slot === FIRST_SLOT ? dir : `${dir}/${BROKERS_DIRECTORY}/${slot}`;
 }
 
+/** The first broker's directory, given that of `slot`. */
+export function firstDirectory(dir: string, slot: number): string {
+  return dir.slice(0, dir.length - slotDirectory("", slot).length);
+}
+
 /** The slots after the first whose directory holds anything, in ascending order. Throws DiskFault. */
 export function furtherSlots(disk: Disk, dir: string): number[] {
   const parent = `${dir}/${BROKERS_DIRECTORY}`;

@@ -8,18 +8,19 @@ const TRUE_MS = 1_800_000_000_000;
 const WEEK_MS = 7 * 86_400_000;
 
 /** Node 1 is a broker and the controller. `errors` has the errors of the clocks that are running, by node ID. */
-function cluster(registered: number[], errors: Record<number, number | null>) {
+function cluster(registered: number[], errors: Record<number, number | null>, machineOf = (id: number) => id) {
   const time = { elapsedMs: 0 };
   const clock = {
     wallMs: () => (TRUE_MS + time.elapsedMs + errors[1]!) as TimestampMs,
     monotonicMs: () => time.elapsedMs as MonotonicMs,
   };
   const [expiry, reports] = [new ExpiryClock(clock, true), new ClockReports(clock, 1)];
+  const machines = new Map(registered.map((id) => [id, machineOf(id)]));
   const after = (ms: number) => {
     time.elapsedMs += ms;
     const nowMs = TRUE_MS + time.elapsedMs;
     for (const [id, error] of Object.entries(errors)) reports.take(Number(id), error === null ? null : nowMs + error);
-    expiry.hear(clusterTimeOf(clusterTimeFields(reports.clusterTime(new Set(registered)))));
+    expiry.hear(clusterTimeOf(clusterTimeFields(reports.clusterTime(() => machines))));
     const [earliest, latest, stamp] = [expiry.earliestMs(), expiry.latestMs(), expiry.stampMs()];
     return { earliest: earliest - nowMs, latest: latest - nowMs, stamp: stamp - nowMs, doubt: expiry.doubt()?.kind };
   };
@@ -31,6 +32,12 @@ const RIGHT = { earliest: 0, latest: 0, stamp: 0, doubt: undefined };
 test("a wrong clock among three is outvoted for good", () => {
   const { after } = cluster([1, 2, 3], { 1: WEEK_MS, 2: 0, 3: 0 });
   for (const ms of [0, 3 * JUMP_HOLD_MS]) expect(after(ms)).toEqual({ ...RIGHT, doubt: "differs" });
+});
+
+test("the brokers of one machine have one clock", () => {
+  const errors = { 1: 0, 2: 0, 3: WEEK_MS, 4: WEEK_MS, 5: WEEK_MS };
+  const { after } = cluster([1, 2, 3, 4, 5], errors, (id) => Math.min(id, 3));
+  for (const ms of [0, 3 * JUMP_HOLD_MS]) expect(after(ms)).toEqual(RIGHT);
 });
 
 test("of two clocks that never agreed, each decision takes the one that deletes less", () => {
