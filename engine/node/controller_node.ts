@@ -26,7 +26,7 @@ import { slicesOf } from "../cluster/metadata/slices.ts";
 import { ControllerMetadata } from "../cluster/member/controller_metadata.ts";
 import { controllerApis } from "../server/kafka/controller_apis.ts";
 import { controllerEndpoints } from "../cluster/member/controller_endpoints.ts";
-import { withDynamicConfigs } from "../cluster/store/served_topics.ts";
+import { withDynamicConfigs } from "../cluster/metadata/configs/broker_configs.ts";
 import type { Problem } from "../core/model/problem.ts";
 import { ControllerListener } from "../server/kafka/controller_listener.ts";
 import type * as AutoRebalancing from "../cluster/member/auto_rebalancer.ts";

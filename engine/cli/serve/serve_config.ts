@@ -88,7 +88,9 @@ export function readConfig(
     throw new UsageError(`--config ${path}: ${found}: give a server.properties, or leave out --config`);
   }
   if (parsed.config === null) throw new UsageError(parsed.problems.join("; "));
-  if (parsed.config.isSet("machine.slot")) throw new UsageError("machine.slot is set by --brokers: leave it out");
+  for (const name of ["machine.slot", "machine.first.node.id"]) {
+    if (parsed.config.isSet(name)) throw new UsageError(`${name} is set by --brokers: leave it out`);
+  }
   checkDirectoryNames(parsed.config.dataDirectories, warn);
   if (!hasOwnListeners) refuseUnsecured(parsed.config);
   for (const { hint, name } of parsed.unknown.map(unknownProperty)) {

@@ -6,14 +6,13 @@
  * rate, the mark is another config. In a topic's list of PARTITION:BROKER entries, it is an entry with an offset added
  * to the partition number. Apache Kafka stores both and ignores them.
  */
+import { THROTTLE_CONFIG, THROTTLE_MARK_CONFIG } from "../../core/config/rebalance_config.ts";
 import type { BalanceAdmin } from "./balance_admin.ts";
 import { addedBy } from "./layout.ts";
 import type { Move } from "./layout.ts";
 
 export type Rebalancer = "command" | "controller";
 
-const RATE = "follower.replication.throttled.rate";
-const RATE_MARK = "replica.rebalance.throttled";
 const REPLICAS = "follower.replication.throttled.replicas";
 const MARK_SPAN = 100_000_000;
 /** `added` marks an entry that the rebalancer wrote, and `found` an operator's entry for a replica that it moves. */
@@ -89,8 +88,8 @@ export async function throttleReplicas(
 /** Returns false, and changes nothing, if an operator has set this broker's rate. */
 export async function throttleBroker(admin: BalanceAdmin, id: number, rate: number): Promise<boolean> {
   const names = await admin.brokerConfigNames(id);
-  if (names.has(RATE) && !names.has(RATE_MARK)) return false;
-  await admin.setBrokerConfigs(id, { [RATE]: String(rate), [RATE_MARK]: "true" });
+  if (names.has(THROTTLE_CONFIG) && !names.has(THROTTLE_MARK_CONFIG)) return false;
+  await admin.setBrokerConfigs(id, { [THROTTLE_CONFIG]: String(rate), [THROTTLE_MARK_CONFIG]: "true" });
   return true;
 }
 
@@ -105,7 +104,7 @@ export async function clearThrottles(admin: BalanceAdmin): Promise<void> {
   }
   await admin.setTopicConfig(REPLICAS, cleared);
   for (const { id, isFenced } of await admin.brokers()) {
-    if (isFenced || !(await admin.brokerConfigNames(id)).has(RATE_MARK)) continue;
-    await admin.setBrokerConfigs(id, { [RATE]: null, [RATE_MARK]: null });
+    if (isFenced || !(await admin.brokerConfigNames(id)).has(THROTTLE_MARK_CONFIG)) continue;
+    await admin.setBrokerConfigs(id, { [THROTTLE_CONFIG]: null, [THROTTLE_MARK_CONFIG]: null });
   }
 }

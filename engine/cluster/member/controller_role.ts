@@ -14,7 +14,7 @@ import { memberNumber } from "../../core/config/member_config.ts";
 import type { MonotonicMs } from "../../core/model/offsets.ts";
 import type { LeadershipListener, LedLog } from "../quorum/metadata_quorum.ts";
 import type { Predecessor } from "../raft/raft_voter.ts";
-import { withDynamicConfigs } from "../store/served_topics.ts";
+import { withDynamicConfigs } from "../metadata/configs/broker_configs.ts";
 import { afterwards } from "../store/store_start.ts";
 import type { RewoundMark } from "../metadata/rewound.ts";
 import { producerIdFloor } from "../metadata/rewound.ts";

@@ -31,7 +31,7 @@ import { EpochRepair } from "./epoch_repair.ts";
 import { FollowedMetadata } from "../store/followed_metadata.ts";
 import { RemoteController } from "../store/remote_controller.ts";
 import type { BrokerDirectories } from "../store/several_directories.ts";
-import { withDynamicConfigs } from "../store/served_topics.ts";
+import { withDynamicConfigs } from "../metadata/configs/broker_configs.ts";
 import type { Store } from "../store/store.ts";
 import { openMember } from "../store/store_opening.ts";
 import type { Joined, Joining, StoreOptions } from "../store/store_parts.ts";

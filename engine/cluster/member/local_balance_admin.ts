@@ -12,6 +12,7 @@ import { planElections, planReassignments } from "../controller/plan_reassignmen
 import { ConfigResourceType } from "../metadata/image.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import { isActive, isCordoned, isReassigning } from "../metadata/plans/placement.ts";
+import { configsOfBroker } from "../metadata/configs/broker_configs.ts";
 import { configRecord } from "../metadata/configs/topic_configs.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
 import { eachSteps, finishWith } from "../../core/base/steps.ts";
@@ -64,7 +65,7 @@ export function localBalanceAdmin(
           .filter(([topic]) => latest.topic(topic) !== undefined)
           .map(([topic, value]) => configRecord(TOPIC, topic, name, value === "" ? null : value)),
       ),
-    brokerConfigNames: (id) => Promise.resolve(new Set(image().configs(BROKER, String(id)).keys())),
+    brokerConfigNames: (id) => Promise.resolve(new Set(configsOfBroker(image(), id).keys())),
     setBrokerConfigs: (id, values) =>
       write(() => Object.entries(values).map(([name, value]) => configRecord(BROKER, String(id), name, value))),
   };

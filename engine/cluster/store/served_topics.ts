@@ -9,7 +9,8 @@ import type { MetadataImage, PartitionImage, TopicImage } from "../metadata/imag
 import { ConfigResourceType, configKey } from "../metadata/image.ts";
 import type { ImageDelta } from "../metadata/image_delta.ts";
 import { isTiered, tieredReason } from "../metadata/configs/tiered_topics.ts";
-import { clusterWideConfigs, ownTopicConfigs, reconfiguredTopics } from "../metadata/configs/topic_configs.ts";
+import { ownTopicConfigs, reconfiguredTopics } from "../metadata/configs/topic_configs.ts";
+import { configResourcesOf, withDynamicConfigs } from "../metadata/configs/broker_configs.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { DataDirectoryError, DiskFault } from "../../core/model/errors.ts";
 import { stateKeptIn, withoutHarmfulConfigs } from "../../core/config/internal_topic_config.ts";
@@ -428,7 +429,7 @@ export class ServedTopics {
   }
 
   #followConfigs(delta: ImageDelta): void {
-    const ofBrokers = ["", String(this.nodeId)].map((name) => configKey(ConfigResourceType.BROKER, name));
+    const ofBrokers = configResourcesOf(this.#config).map((name) => configKey(ConfigResourceType.BROKER, name));
     const hasNewDefaults = ofBrokers.some((key) => delta.changedConfigs.has(key)) && this.#followBrokerConfigs();
     this.#warnings.followGroups(this.#config, this.#image);
     const topics = reconfiguredTopics(this.#image, delta);
@@ -491,11 +492,4 @@ export class ServedTopics {
     this.#roles?.take(partition, state);
     return partition;
   }
-}
-
-/** The broker's configs with the dynamic ones that the metadata holds. */
-export function withDynamicConfigs(config: BrokerConfig, image: MetadataImage): BrokerConfig {
-  const forAll = clusterWideConfigs(image);
-  const own = image.configs(ConfigResourceType.BROKER, String(config.nodeId));
-  return forAll.size === 0 && own.size === 0 ? config : config.withDynamic(forAll, own);
 }

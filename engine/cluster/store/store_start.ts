@@ -22,7 +22,7 @@ import type { Durability } from "../../core/config/durability.ts";
 import { durabilityOf } from "../../core/config/durability.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
 import { METADATA_RECORDS_PER_OPERATION_MAX } from "../../core/model/limits.ts";
-import { withDynamicConfigs } from "./served_topics.ts";
+import { withDynamicConfigs } from "../metadata/configs/broker_configs.ts";
 import { registeredEndpoints } from "./store_settings.ts";
 import { isTiered } from "../metadata/configs/tiered_topics.ts";
 

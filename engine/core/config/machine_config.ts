@@ -31,6 +31,13 @@ export const MACHINE_CONFIGS = [
     { check: checkBrokerCount },
   ),
   define(
+    "machine.first.node.id",
+    "int",
+    "-1",
+    "Set by `millrace serve --brokers` for a further broker: the node whose dynamic configs it inherits.",
+    { check: atLeast(-1), internal: true },
+  ),
+  define(
     "machine.name",
     "string",
     null,

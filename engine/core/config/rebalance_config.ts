@@ -6,6 +6,10 @@ import { atLeast } from "./config_definition.ts";
 export const CORDON_CONFIG = "cordoned.log.dirs";
 export const CORDON_ALL = "*";
 
+export const THROTTLE_CONFIG = "follower.replication.throttled.rate";
+/** Stands beside a throttle that a rebalance has set, and not an operator. */
+export const THROTTLE_MARK_CONFIG = "replica.rebalance.throttled";
+
 /** The default throttle, in bytes per second and broker: under half of a gigabit link. */
 export const REBALANCE_RATE = 50 * 2 ** 20;
 

@@ -110,13 +110,17 @@ export class Assignments {
     // Its disk may have been mounted since the service started.
     machine.files.refuseFaults([slot]);
     const isNew = metaOf(slotDirectory(directoriesOf(node.config)[0], slot)) === null;
+    const firstNodeId = machine.files.nodeIdOf(FIRST_SLOT)?.toString();
     return {
-      ...this.#common(slot, [["controller.quorum.auto.grow.enable", String(place.isGrowing)]]),
+      ...this.#common(slot, [
+        ["controller.quorum.auto.grow.enable", String(place.isGrowing)],
+        ["machine.first.node.id", firstNodeId ?? "-1"],
+      ]),
       flags: {
         ...Object.fromEntries(Object.keys(LOG_FLAGS).map((name) => [name, node.flags.values[name]])),
         join: formatHostAndPort(host, port),
         replace: isNew ? machine.replace.added : undefined,
-        [FIRST_NODE_FLAG]: machine.files.nodeIdOf(FIRST_SLOT)?.toString(),
+        [FIRST_NODE_FLAG]: firstNodeId,
         "controller-port": "none",
         "page-port": "off",
       },

@@ -21,6 +21,7 @@ import { planRemoval } from "../../../tools/admin/cluster/removal_plan.ts";
 import { allPartitions } from "../../../tools/admin/replicas/reassignments.ts";
 import { remoteBalanceAdmin } from "../../../tools/admin/replicas/remote_balance_admin.ts";
 import type { Terminal } from "../../../tools/shell/command.ts";
+import { requireSameRetention } from "./same_retention.ts";
 
 const RESPONSE_MS_MAX = 35_000;
 const PROGRESS_MS = 10_000;
@@ -53,6 +54,7 @@ export async function changeCount(change: CountChange): Promise<void> {
     const removal = { ids: surplus, allowsFewer: false, allowsLoss: false };
     // A removal that is refused moves nothing.
     if (surplus.length > 0) planRemoval(await settledPartitions(cluster), await allBrokers(cluster), removal);
+    await requireSameRetention(cluster, [...change.kept, ...surplus]);
     await spread(remoteBalanceAdmin(cluster), change);
     if (surplus.length === 0) return;
     await moveReplicas(cluster, removal, NO_TERMINAL);

@@ -1,7 +1,7 @@
 import { ConfigSource } from "../../../core/config/config_definition.ts";
 import { stateKeptIn } from "../../../core/config/internal_topic_config.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
-import { ConfigResourceType } from "../image.ts";
+import { configsOfBroker } from "../configs/broker_configs.ts";
 import type { MetadataImage, PartitionImage } from "../image.ts";
 import { Refusal } from "./plan.ts";
 import type { PlanContext } from "./plan.ts";
@@ -69,7 +69,7 @@ export class PartitionBudget {
     let limit = this.#replicasMaxOf.get(brokerId);
     if (limit === undefined) {
       // Kafka's controller stores any text under a name that it does not know.
-      const own = Number(this.#image.configs(ConfigResourceType.BROKER, String(brokerId)).get(REPLICAS_CONFIG));
+      const own = Number(configsOfBroker(this.#image, brokerId).get(REPLICAS_CONFIG));
       limit = own >= 1 ? own : this.#replicasMax;
       this.#replicasMaxOf.set(brokerId, limit);
     }

@@ -72,12 +72,7 @@ export function remoteBalanceAdmin(cluster: Cluster): BalanceAdmin {
       }
     },
     async brokerConfigNames(id) {
-      const resources = [
-        { resourceType: ConfigResourceType.BROKER, resourceName: String(id), configurationKeys: null },
-      ];
-      const { configs, errorCode, errorMessage } = (await (await cluster.broker(id)).call(DESCRIBE, { resources }))
-        .results[0]!;
-      refuseError(errorCode, `configs of broker ${id}`, errorMessage);
+      const configs = await describeBrokerConfigs(cluster, id, null);
       return new Set(
         configs.filter(({ configSource }) => configSource === ConfigSource.DYNAMIC_BROKER).map(({ name }) => name),
       );
@@ -86,6 +81,19 @@ export function remoteBalanceAdmin(cluster: Cluster): BalanceAdmin {
     setBrokerConfigs: async (id, values) =>
       alter(await cluster.broker(id), ConfigResourceType.BROKER, [[String(id), values]]),
   };
+}
+
+/** Null selects all configs. */
+export async function describeBrokerConfigs(
+  cluster: Cluster,
+  id: number,
+  configurationKeys: readonly string[] | null,
+): Promise<readonly { readonly name: string; readonly value: string | null; readonly configSource: number }[]> {
+  const resources = [{ resourceType: ConfigResourceType.BROKER, resourceName: String(id), configurationKeys }];
+  const { results } = await (await cluster.broker(id)).call(DESCRIBE, { resources });
+  const { configs, errorCode, errorMessage } = results[0]!;
+  refuseError(errorCode, `configs of broker ${id}`, errorMessage);
+  return configs;
 }
 
 async function alter(

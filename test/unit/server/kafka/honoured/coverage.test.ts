@@ -44,6 +44,7 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
   "controller.quota.window.size.seconds": "integration/server/security/quotas.test.ts",
   "errors.deadletterqueue.auto.create.topics.enable": "simulation/dead_letters.test.ts",
   "machine.brokers": "system/node/machine/serve_brokers.test.ts",
+  "machine.first.node.id": "system/node/machine/same_node.test.ts",
   "machine.name": "system/node/machine_names.test.ts",
   "machine.port.step": "system/node/machine/serve_brokers.test.ts",
   "machine.slot": "system/node/machine/serve_brokers.test.ts",
