@@ -152,6 +152,10 @@ export class BrokerSessions {
     this.#sessions.delete(brokerId);
   }
 
+  has(brokerId: number): boolean {
+    return this.#sessions.has(brokerId);
+  }
+
   isFenced(brokerId: number): boolean {
     return this.#sessions.get(brokerId)?.isFenced !== false;
   }

@@ -152,6 +152,7 @@ export class Controller {
   readonly #shutdowns: Shutdowns;
   readonly #lifetime: Lifetime;
   #hasResumed = false;
+  #failuresRepeated = 0;
   readonly #sessions: BrokerSessions;
   readonly #impaired = new ImpairedReplicas();
   readonly #sick: SickBrokers;
@@ -217,6 +218,7 @@ export class Controller {
         this.#compensateForStall(checkMs);
         this.#sessions.excuseHeld(clock.monotonicMs());
         this.#fenceExpired();
+        this.#repeatFailed();
         this.#watchNextExpiry();
         this.#resume();
       }),
@@ -347,6 +349,7 @@ export class Controller {
     const { brokerId, metadataOffset } = heartbeat;
     const { epoch: registeredAt } = this.#requireBroker(brokerId, heartbeat.brokerEpoch);
     const broker = (): BrokerImage => this.#requireBroker(brokerId, registeredAt);
+    this.#requireSession(broker());
     if (heartbeat.leases != null) this.#recordLeases(broker(), heartbeat.leases);
     if (this.#recalls.has(brokerId)) this.#repeatHandOvers();
     const step = this.#sessions.hear(heartbeat, {
@@ -581,6 +584,23 @@ export class Controller {
     });
     due.clear();
     return ids;
+  }
+
+  /** D3. A sole voter stays active when its full disk refuses a change, and the sessions are then ahead. */
+  #repeatFailed(): void {
+    if (this.#failuresRepeated === this.#writer.failures) return;
+    this.#failuresRepeated = this.#writer.failures;
+    this.#hasResumed = false;
+    for (const broker of this.#options.metadata.latest.brokers.values()) {
+      this.#requireSession(broker);
+      if (this.#sessions.isFenced(broker.id) === broker.fenced) continue;
+      this.#logFailure(broker.fenced ? this.#unfence(broker) : this.#fence([broker]));
+    }
+  }
+
+  /** An unregistration that failed has ended the session. */
+  #requireSession({ epoch, fenced, id }: BrokerImage): void {
+    if (!this.#sessions.has(id)) this.#sessions.begin(id, epoch, fenced, this.#options.clock.monotonicMs());
   }
 
   /** The previous controller may have failed within a change. Heartbeats first tell which replicas can lead. */

@@ -53,6 +53,8 @@ const UNCOMMITTED_BATCHES_MAX = 4;
  * Owner: the leader of a metadata log. Concurrency: changes are planned in call order; at once if none is under way.
  */
 export class MetadataWriter {
+  /** How many changes have failed. */
+  failures = 0;
   readonly #log: WritableLog;
   readonly #clock: Clock;
   readonly #slices: MetadataSlices;
@@ -110,7 +112,9 @@ export class MetadataWriter {
       this.#isBusy = this.#waiting.length > 0;
       this.#waiting.shift()?.();
     }
-    return change.written();
+    const written = await change.written();
+    if (written.failure !== null) this.failures++;
+    return written;
   }
 
   #pause(turn: Turn): Promise<void> {

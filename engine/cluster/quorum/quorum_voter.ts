@@ -71,6 +71,7 @@ export class QuorumVoter extends RaftVoter<FollowedLog> implements MetadataQuoru
         for (const listener of this.#leadershipListeners) listener.begin(epoch, metadata, predecessor);
       },
       committed: () => metadata.committed(log.image.position.offset),
+      revoked: (lastOffset, error) => metadata.takeBack(lastOffset, error),
       end: () => {
         log.setLeader(null);
         metadata.end();

@@ -38,7 +38,7 @@ export interface LeadingOptions {
   readonly lead: (epoch: LeaderEpoch, write: WriteBatch) => Leader;
 }
 
-/** Puts a batch at the end of the log, and returns its last offset. */
+/** Puts a batch at the end of the log, and returns its last offset. Throws KafkaError only at a `revoked` leader. */
 export type WriteBatch = (batch: Uint8Array) => Offset;
 
 /** What the state machine does while this node leads. */
@@ -47,6 +47,8 @@ export interface Leader {
   begin(): void;
   /** Called when more records may have been applied. */
   committed(): void;
+  /** A full disk has refused the batch that ends here, and all later ones. Absent: that ends the voter. */
+  revoked?(lastOffset: Offset, error: unknown): void;
   /** May be called without a preceding `begin`. */
   end(): void;
 }
@@ -104,7 +106,7 @@ export class Leading {
     this.#epochStart = log.endOffset;
     const keysOf = ({ voters: all }: VoterSet) => all.map(({ key }) => key);
     this.progress = new ReplicaProgress(clock, self, () => keysOf(voters()), this.#epochStart);
-    this.#leader = options.lead(epoch, (batch) => this.#write(batch));
+    this.#leader = options.lead(epoch, (batch) => this.#write(batch, this.#isIrreplaceable));
     const voterIds = keysOf(voters()).map(({ id }) => id);
     // The log does not have the voters yet after formatting, or if the node has run alone so far.
     const isFirst = (log.endOffset === 0 || voterIds.length === 1) && voters().version === 1;
@@ -189,16 +191,24 @@ export class Leading {
 
   #writeControls(controls: readonly ControlRecord[]): Offset {
     const { clock, crc32c } = this.#options;
-    return this.#write(encodeControlBatch(controls, clock.wallMs(), crc32c));
+    return this.#write(encodeControlBatch(controls, clock.wallMs(), crc32c), false);
   }
 
-  #write(batch: Uint8Array): Offset {
+  /** Where other voters could take over, a leader with a full disk makes way for them. */
+  get #isIrreplaceable(): boolean {
+    return this.#leader.revoked !== undefined && this.mayChangeVoters && this.#options.voters().voters.length === 1;
+  }
+
+  #write(batch: Uint8Array, isRevocable: boolean): Offset {
     const { clock, epoch, log } = this.#options;
     assert(!this.#lifetime.isStopped, "a deposed leader appends", epoch);
-    log.append(stampRaftBatch(batch, log.endOffset, epoch));
+    const stamped = stampRaftBatch(batch, log.endOffset, epoch);
+    const lastOffset = lastOffsetOf(stamped, 0);
+    if (isRevocable) log.appendRevocably(stamped, (error) => this.#leader.revoked!(lastOffset, error));
+    else log.append(stamped);
     if (!this.#isFlushDue) clock.atEndOfTick(() => this.#flush());
     this.#isFlushDue = true;
-    return lastOffsetOf(batch, 0);
+    return lastOffset;
   }
 
   /** Fsyncs all batches of one tick. Followers may fetch them before that completes. */

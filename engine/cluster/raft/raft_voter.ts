@@ -118,7 +118,7 @@ const RESIGNATION_MS_MAX = 1000;
  * Invariants:
  *  V1  an epoch and a vote are durable before a peer learns of them, or of anything that depends on them
  *  V2  one role at a time changes the log: a leader begins only after its work as a follower has finished
- *  V3  a node whose disk has failed leaves the quorum
+ *  V3  a node whose disk has failed leaves the quorum; so does one whose disk is full, unless it is the only voter
  *  V4  a node votes and campaigns only as voter_status.ts allows, and accepts no epoch of another history
  *  V5  a process campaigns, acknowledges and changes its voter record only as the holder of its node ID
  *

@@ -29,6 +29,7 @@ import { SnapshotKeeper } from "../snapshots/snapshot_keeper.ts";
 import type { SnapshotKeeperOptions } from "../snapshots/snapshot_keeper.ts";
 import { batchesIn } from "../../../core/model/batch_run.ts";
 import type { BatchSpan } from "../../../core/model/batch_run.ts";
+import { ErrorCode } from "../../../core/model/error_code.ts";
 import { DataDirectoryError, DiskFault, KafkaError } from "../../../core/model/errors.ts";
 import type { LeaderEpoch, Offset } from "../../../core/model/offsets.ts";
 import {
@@ -72,6 +73,8 @@ export interface SnapshotPiece {
 interface Uncommitted {
   readonly bytes: Uint8Array;
   readonly span: BatchSpan;
+  /** From `appendRevocably`. */
+  isRevocable?: boolean;
 }
 
 /**
@@ -85,6 +88,7 @@ interface Uncommitted {
  *  O2  batches are stored unchanged, so that Apache Kafka can take over the directory
  *  O3  an observer's files may lag behind, or fail: what is missing at the next start is fetched again
  *  O4  no record that was known to be committed is truncated or replaced, even after a restart
+ *  O5  no replica reads a revocable batch before it is durable, since its offsets may be used again in the same epoch
  *
  * Owner: one QuorumObserver or RaftVoter. Concurrency: one call at a time; `truncateAt`, `beginWith` and `close` are
  * awaited.
@@ -245,6 +249,37 @@ export class RaftLog {
       this.history.appended(bytes, start);
     }
     this.#remember(bytes, Infinity as Offset);
+  }
+
+  /**
+   * Appends one batch that a full disk may refuse without ending this voter, for a leader that nobody could replace.
+   * Throws KafkaError, or calls `revoked` once the batch and all later ones have left the log again.
+   */
+  appendRevocably(batch: Uint8Array, revoked: (error: unknown) => void): void {
+    const baseOffset = this.#endOffset;
+    const { disk } = this.#options.environment;
+    // The files give up a refused batch a moment before its `revoked` is called.
+    const hasGap = this.#log.logEndOffset !== baseOffset;
+    if (this.#fault !== null || hasGap) throw notWritten("an earlier change was refused");
+    const appended = this.#log.appender.appendAsFollower([batch]);
+    if (!appended.ok) {
+      const error = notWritten(appended.message);
+      if (disk.fault !== null) this.#failed(error);
+      throw error;
+    }
+    this.history.appended(batch, 0);
+    this.#remember(batch, Infinity as Offset);
+    const entry = Object.assign(this.#uncommitted.at(-1)!, { isRevocable: true });
+    appended.settled.catch((error: unknown) => {
+      const at = this.#uncommitted.indexOf(entry);
+      if (at < 0) return;
+      const isUndone = disk.fault === null && this.#log.logEndOffset === baseOffset;
+      if (!isUndone || !this.#uncommitted.slice(at).every((each) => each.isRevocable)) return this.#failed(error);
+      this.#uncommitted.length = at;
+      this.#endOffset = baseOffset;
+      this.history.truncated(baseOffset);
+      revoked(error);
+    });
   }
 
   /** Applies a slice of the local batches below `highWatermark` to the state. True: more are left. */
@@ -409,6 +444,7 @@ export class RaftLog {
     let byteCount = 0;
     for (const each of this.#uncommitted) {
       if (lastOffsetIn(each) < from) continue;
+      if (each.isRevocable === true && lastOffsetIn(each) >= this.syncedOffset) break; // O5
       byteCount += each.span.end - each.span.start;
       if (byteCount > maxBytes && batches.length > 0) break;
       batches.push(each.bytes.subarray(each.span.start, each.span.end));
@@ -485,6 +521,10 @@ export function foreignHistory(folder: string, evidence: string): DataDirectoryE
       "If the voters have the wrong disks or this node the wrong configuration, correct that. If they are " +
       "new, empty them and start this node first. To accept their history, move only that folder away",
   );
+}
+
+function notWritten(reason: string): KafkaError {
+  return new KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, `metadata was not written: ${reason}`);
 }
 
 export function raftLogDirectory(dataDir: string, partition: number): string {
