@@ -6,6 +6,7 @@ import { describeLogDirsRequest, describeLogDirsResponse } from "../../core/wire
 import type { Fields, InputOfFields, ValueOfFields } from "../../core/wire/schema.ts";
 import { keyOf } from "./layout.ts";
 import type { BalanceBroker, Move, PartitionName } from "./layout.ts";
+import type { VolumeSpace } from "./plan_space.ts";
 
 export interface CurrentPartition extends PartitionName {
   readonly replicas: readonly number[];
@@ -50,6 +51,8 @@ export interface StoredReplicas {
   readonly isCordoned: boolean;
   /** Bytes by `keyOf`. */
   readonly sizes: ReadonlyMap<string, number>;
+  /** Of the log directories that take new replicas. Absent: the broker has not responded. */
+  readonly volumes?: readonly VolumeSpace[];
 }
 
 /** Implements `BalanceAdmin.stored` with DescribeLogDirs. */
@@ -77,5 +80,8 @@ export async function storedReplicas(
     }
   }
   const working = results.filter((result) => result.errorCode === 0);
-  return { isCordoned: working.length > 0 && working.every(({ isCordoned }) => isCordoned), sizes };
+  const volumes = working
+    .filter(({ isCordoned, usableBytes }) => !isCordoned && usableBytes >= 0)
+    .map(({ totalBytes, usableBytes }) => ({ totalBytes, usableBytes }));
+  return { isCordoned: working.length > 0 && working.every(({ isCordoned }) => isCordoned), sizes, volumes };
 }

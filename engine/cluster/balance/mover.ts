@@ -8,6 +8,9 @@ import { neededRate } from "./copy_pace.ts";
 import type { Copy } from "./copy_pace.ts";
 import { addedBy, copiedBytes, keyOf } from "./layout.ts";
 import type { Move } from "./layout.ts";
+import { misfitText } from "./plan_space.ts";
+import type { Misfit } from "./plan_space.ts";
+import { SpaceCheck } from "./space_check.ts";
 import { largestSizes } from "./survey.ts";
 import { clearThrottles, throttleBroker, throttleReplicas } from "./throttles.ts";
 import type { Rebalancer } from "./throttles.ts";
@@ -53,6 +56,7 @@ const ELECTION_ROUNDS = 8;
  *      sync. So no move shrinks an ISR, or takes a partition below min.insync.replicas
  *  M2  a move is throttled and marked before it starts, so that a later run can resume it (throttles.ts)
  *  M3  no move starts while a broker that is to keep or get a replica is down or somebody else's reassignment runs
+ *  M4  a move starts only if its new replicas fit on their disks, beside those that are still being copied
  *
  * Owner: one run. Errors: UsageError after `silenceMsMax` without progress; whatever the cluster refuses.
  */
@@ -73,10 +77,13 @@ export class Mover {
   #lastCopied = 0;
   #progressMs: number;
   #obstacle: string | null = null;
+  readonly #space: SpaceCheck;
+  #misfit: Misfit | null = null;
 
   /** `resumed` are the running moves of an earlier run. */
   constructor(options: MoverOptions, moves: readonly Move[], resumed: readonly Move[]) {
     this.#options = options;
+    this.#space = new SpaceCheck(options.admin);
     this.#waiting = moves.filter((move) => addedBy(move).length > 0);
     this.#reorders = moves.filter((move) => addedBy(move).length === 0);
     this.#active = new Map(resumed.map((move) => [keyOf(move), move]));
@@ -113,7 +120,8 @@ export class Mover {
       }
       const silentMs = clock.monotonicMs() - this.#progressMs;
       if (silentMs > silenceMsMax + (FETCH_BYTES * 1_000) / rate) {
-        const reason = this.#obstacle ?? `${[...this.#active.keys()].slice(0, 3).join(", ")} did not catch up`;
+        const stuck = `${[...this.#active.keys()].slice(0, 3).join(", ")} did not catch up`;
+        const reason = this.#obstacle ?? (this.#misfit === null ? stuck : misfitText(this.#misfit));
         throw new UsageError(`the rebalance made no progress for ${Math.round(silentMs / 1_000)} s: ${reason}`);
       }
       await sleep(POLL_MS);
@@ -139,16 +147,19 @@ export class Mover {
     const inService = await this.#findObstacle(running);
     // A resumed partition can have a second move in the plan, which waits for the first.
     const room = this.#obstacle === null ? Math.max(0, movesAtOnce - this.#active.size) : 0;
-    await this.#start(
-      this.#waiting
-        .values()
-        .filter((move) => !this.#active.has(keyOf(move)))
-        .take(room)
-        .toArray(),
-      inService,
-    );
+    const due = room === 0 ? [] : this.#waiting.filter((move) => !this.#active.has(keyOf(move)));
+    const { fitting, misfit } = await this.#space.admit([...this.#active.values()], due, room); // M4
+    this.#noteMisfit(this.#active.size + fitting.length === 0 ? misfit : null);
+    await this.#start(fitting, inService);
     await this.#measure(inService);
     return this.#active.size + this.#waiting.length === 0;
+  }
+
+  /** Only of a move that holds up the run. The space of a finished move returns when its old replica is deleted. */
+  #noteMisfit(misfit: Misfit | null): void {
+    const isNew = misfit !== null && this.#misfit === null;
+    this.#misfit = misfit;
+    if (isNew) this.#options.warn(`the next move waits for disk space: ${misfitText(misfit)}`);
   }
 
   /** M3. Returns the brokers in service. */

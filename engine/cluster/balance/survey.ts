@@ -47,14 +47,14 @@ export async function survey(
   });
   return {
     layout: { brokers, partitions: await finishWith(pauses, sizing) },
-    running: running.map((each) => ({
-      topic: each.topic,
-      partition: each.partition,
-      from: each.replicas.filter((id) => !each.addingReplicas.includes(id)),
-      to: targetOf(each),
-      bytes: sizes.get(keyOf(each)) ?? 0,
-    })),
+    running: running.map((each) => runningMove(each, sizes)),
   };
+}
+
+export function runningMove(running: RunningReassignment, sizes: ReadonlyMap<string, number>): Move {
+  const { addingReplicas, partition, replicas, topic } = running;
+  const from = replicas.filter((id) => !addingReplicas.includes(id));
+  return { topic, partition, from, to: targetOf(running), bytes: sizes.get(keyOf(running)) ?? 0 };
 }
 
 /** A partition's size is that of its largest replica, because the others may still be catching up. */

@@ -4,7 +4,9 @@ import { addedBy, copiedBytes, keyOf } from "../../../cluster/balance/layout.ts"
 import type { Move } from "../../../cluster/balance/layout.ts";
 import { MOVES_AT_ONCE, Mover, SILENCE_MS_MAX } from "../../../cluster/balance/mover.ts";
 import type { MoveProgress } from "../../../cluster/balance/mover.ts";
+import { misfitText } from "../../../cluster/balance/plan_space.ts";
 import { planSpread } from "../../../cluster/balance/plan_spread.ts";
+import { SpaceCheck } from "../../../cluster/balance/space_check.ts";
 import { survey } from "../../../cluster/balance/survey.ts";
 import { clearThrottles, foreignMoves } from "../../../cluster/balance/throttles.ts";
 import { Cluster } from "../../../cluster/client/cluster.ts";
@@ -108,6 +110,8 @@ async function spread(admin: BalanceAdmin, change: CountChange): Promise<void> {
     if (moves.length + own.length === 0) return;
     const [foreign] = await foreignMoves(admin, running, "command");
     if (foreign !== undefined) throw new UsageError(`somebody else is reassigning ${keyOf(foreign)}`);
+    const misfit = running.length > 0 ? null : await new SpaceCheck(admin).misfitAmong(moves);
+    if (misfit !== null) throw new UsageError(`${misfitText(misfit)}: free some, or go back to the previous count`);
     logger.info("replicas move between this machine's brokers", {
       partitions: moves.length,
       bytes: copiedBytes(moves),

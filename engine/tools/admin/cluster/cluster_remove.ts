@@ -1,9 +1,13 @@
 /** `millrace cluster remove`: reassigns the nodes' replicas, removes them as voters, then unregisters them. */
+import type { BalanceAdmin } from "../../../cluster/balance/balance_admin.ts";
 import { keyOf } from "../../../cluster/balance/layout.ts";
 import type { BalanceBroker, Move } from "../../../cluster/balance/layout.ts";
 import { Mover, SILENCE_MS_MAX } from "../../../cluster/balance/mover.ts";
 import type { MoverOptions } from "../../../cluster/balance/mover.ts";
-import { largestSizes } from "../../../cluster/balance/survey.ts";
+import { misfitText } from "../../../cluster/balance/plan_space.ts";
+import type { Misfit } from "../../../cluster/balance/plan_space.ts";
+import { SpaceCheck } from "../../../cluster/balance/space_check.ts";
+import { largestSizes, runningMove } from "../../../cluster/balance/survey.ts";
 import type { Cluster } from "../../../cluster/client/cluster.ts";
 import { refuseError } from "../../../cluster/client/coordinators.ts";
 import { describeQuorum, isTransient } from "../../../cluster/client/described_quorum.ts";
@@ -66,8 +70,11 @@ export async function moveReplicas(cluster: Cluster, removal: Removal, terminal:
   const progress = new Progress("moving partitions", terminal, new SystemClock());
   try {
     let most = removal.allowsLoss ? 0 : await moveInBatches(cluster, removal, progress);
-    for (;;) {
-      const left = await withRetries(() => startReassignments(cluster, removal));
+    const space = new SpaceCheck(tolerantAdmin(cluster));
+    for (let fittedMs = performance.now(); ;) {
+      const { left, misfit } = await withRetries(() => startReassignments(cluster, removal, space));
+      if (misfit === null) fittedMs = performance.now();
+      else if (performance.now() - fittedMs > SILENCE_MS_MAX) throw new UsageError(misfitText(misfit));
       if (left === 0) return most;
       most = Math.max(most, left);
       progress.update(most - left, most, "partitions");
@@ -89,18 +96,12 @@ async function moveInBatches(cluster: Cluster, removal: Removal, bar: Progress):
     const partitions = await allPartitions(cluster);
     if (!partitions.some(({ replicas }) => replicas.some((id) => removal.ids.includes(id)))) return [];
     const { brokers, sizes } = await brokersAndSizes(cluster);
-    const before = new Map(partitions.map((each) => [keyOf(each), each.replicas]));
-    return planRemoval(partitions, brokers, removal, sizes).map(({ replicas: to, ...name }) => ({
-      ...name,
-      from: before.get(keyOf(name))!,
-      to,
-      bytes: sizes.get(keyOf(name)) ?? 0,
-    }));
+    return movesOf(partitions, brokers, removal, sizes);
   });
   const moves = planned.filter(({ from, to }) => from.length === to.length);
   if (moves.length === 0) return planned.length;
   const options: MoverOptions = {
-    admin: { ...remoteBalanceAdmin(cluster), stored: (id, wanted) => storedOrNothing(cluster, id, wanted) },
+    admin: tolerantAdmin(cluster),
     clock: new SystemClock(),
     sleep: pause,
     rebalancer: "command",
@@ -114,12 +115,23 @@ async function moveInBatches(cluster: Cluster, removal: Removal, bar: Progress):
   return planned.length;
 }
 
-/** Starts the missing reassignments, and returns how many partitions still have replicas on the nodes. */
-async function startReassignments(cluster: Cluster, removal: Removal): Promise<number> {
+function tolerantAdmin(cluster: Cluster): BalanceAdmin {
+  return { ...remoteBalanceAdmin(cluster), stored: (id, wanted) => storedOrNothing(cluster, id, wanted) };
+}
+
+interface Remainder {
+  /** How many partitions still have replicas on the nodes. */
+  readonly left: number;
+  /** Set if no move runs, for lack of space. */
+  readonly misfit: Misfit | null;
+}
+
+/** Starts those of the missing reassignments that fit. */
+async function startReassignments(cluster: Cluster, removal: Removal, space: SpaceCheck): Promise<Remainder> {
   const isThere = ({ replicas }: LedPartition) => replicas.some((id) => removal.ids.includes(id));
   const before = await allPartitions(cluster);
   const left = before.filter(isThere);
-  if (left.length === 0) return 0;
+  if (left.length === 0) return { left: 0, misfit: null };
   const moving = new Map((await currentReassignments(cluster)).map((each) => [keyOf(each), each]));
   // Brokers see a move finish after the controller. Their stale replica lists would inflate the replication factor.
   await pause(POLL_MS);
@@ -139,9 +151,13 @@ async function startReassignments(cluster: Cluster, removal: Removal): Promise<n
       each.replicas.every((id) => each.isr.includes(id)),
   );
   const moves: Omit<LedPartition, "isr" | "leader">[] = [...stuck];
+  let misfit: Misfit | null = null;
   if (wanted.some(isThere)) {
     const { brokers, sizes } = await brokersAndSizes(cluster);
-    for (const move of planRemoval(wanted, brokers, removal, sizes)) moves.push(move);
+    const running = [...moving.values()].map((each) => runningMove(each, sizes));
+    const plan = await space.admit(running, movesOf(wanted, brokers, removal, sizes), Infinity);
+    for (const move of plan.fitting) moves.push({ ...move, replicas: move.to });
+    if (running.length + moves.length === 0) ({ misfit } = plan);
   }
   for (let at = 0; at < moves.length; at += MOVES_AT_ONCE) {
     await reassign(cluster, moves.slice(at, at + MOVES_AT_ONCE), true);
@@ -151,7 +167,22 @@ async function startReassignments(cluster: Cluster, removal: Removal): Promise<n
     throw new UsageError(`partition ${keyOf(leaderless[0]!)} has lost its leader: see \`millrace cluster\``);
   }
   if (leaderless.length > 0) await electLeaders(cluster, "unclean", leaderless.slice(0, MOVES_AT_ONCE));
-  return left.length;
+  return { left: left.length, misfit };
+}
+
+function movesOf(
+  partitions: readonly LedPartition[],
+  brokers: readonly BalanceBroker[],
+  removal: Removal,
+  sizes: ReadonlyMap<string, number>,
+): Move[] {
+  const before = new Map(partitions.map((each) => [keyOf(each), each.replicas]));
+  return planRemoval(partitions, brokers, removal, sizes).map(({ replicas: to, ...name }) => ({
+    ...name,
+    from: before.get(keyOf(name))!,
+    to,
+    bytes: sizes.get(keyOf(name)) ?? 0,
+  }));
 }
 
 /** Returns the partition sizes, and the brokers in service. One that does not respond leaves the plan less exact. */

@@ -64,3 +64,53 @@ test("a move waits until the controller has heard that its target is no longer c
   await new Mover({ ...options, rebalancer: "command" }, [MOVE], []).moveReplicas();
   expect(replicas).toEqual(MOVE.to);
 });
+
+const MIB = 2 ** 20;
+
+/** Brokers 1 to 3 share a disk. A copy takes ten seconds, and its old replica is deleted a minute after that. */
+async function moveOnOneDisk(freeMib: number, sizesMib: readonly number[]) {
+  const clock = new ManualClock(0);
+  const moves = sizesMib.map((_, partition) => ({ ...MOVE, partition, to: [2 + (partition % 2)], bytes: MIB }));
+  const startedMs = new Map<number, number>();
+  const ageOf = (partition: number) => clock.wallMs() - (startedMs.get(partition) ?? Infinity);
+  const copied = (partition: number) => sizesMib[partition]! * MIB * Math.min(1, Math.max(0, ageOf(partition) / 1e4));
+  const free = () =>
+    moves.reduce((sum, { partition }) => sum - (ageOf(partition) < 70_000 ? copied(partition) : 0), freeMib * MIB);
+  const bytesOn = (id: number, { partition, to }: typeof MOVE) =>
+    id === 1 ? sizesMib[partition]! * MIB : to.includes(id) ? copied(partition) : 0;
+  const admin = {
+    brokers: () => Promise.resolve([1, 2, 3].map((id) => ({ id, isFenced: false, machine: "here" }))),
+    reassignments: () => Promise.resolve(moves.filter(({ partition }) => Math.abs(ageOf(partition) - 5e3) <= 5e3)),
+    partitions: () => Promise.resolve(moves.map((move) => ({ ...move, replicas: move.from }))),
+    stored: (id: number, wanted: (typeof MOVE)[]) =>
+      Promise.resolve({
+        sizes: new Map(wanted.map((move) => [`t-${move.partition}`, bytesOn(id, move)])),
+        volumes: [{ totalBytes: 2 ** 32, usableBytes: free() }],
+      }),
+    reassign: (some: (typeof MOVE)[]) =>
+      Promise.resolve(some.forEach(({ partition }) => startedMs.set(partition, clock.wallMs()))),
+  } as unknown as BalanceAdmin;
+  let leastMib = freeMib;
+  const sleep = (ms: number) => {
+    clock.advance(ms);
+    leastMib = Math.min(leastMib, free() / MIB);
+    return Promise.resolve();
+  };
+  const options = { rate: Infinity, movesAtOnce: 32, silenceMsMax: 300_000, admin, clock, sleep };
+  const mover = new Mover({ ...options, warn() {}, progress() {}, rebalancer: "command" }, moves, []);
+  const error = await mover.moveReplicas().catch(String);
+  return { error, leastMib, started: [...startedMs.keys()], atOnce: [...startedMs.values()].filter((ms) => ms === 0) };
+}
+
+test("moves that have grown since the plan leave their shared disk the space that producers need", async () => {
+  const { atOnce, error, leastMib, started } = await moveOnOneDisk(440, Array(8).fill(63));
+  expect([error, started.length, atOnce.length]).toEqual([undefined, 8, 2]);
+  expect(leastMib).toBeGreaterThan(160);
+  expect((await moveOnOneDisk(1_000, Array(8).fill(63))).atOnce).toHaveLength(8);
+});
+
+test("a partition that never fits does not hold up the others, and is named", async () => {
+  const { error, started } = await moveOnOneDisk(440, [300, 10]);
+  expect(started).toEqual([1]);
+  expect(error).toEndWith("t-0 needs 610 MiB of free space on broker 2, which has 440 MiB");
+});
