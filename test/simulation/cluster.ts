@@ -28,6 +28,8 @@ export interface ClusterOptions extends MachineOptions {
   readonly tuning?: Tuning;
   /** These apply to every broker. */
   readonly properties?: Readonly<Record<string, string>>;
+  /** Those of one node. */
+  readonly propertiesOf?: (nodeId: number) => Readonly<Record<string, string>>;
   /** These brokers neither offer nor open replication streams, like Apache Kafka's. */
   readonly fetchingBrokers?: readonly number[];
   /** Simulates an older cluster that has no other feature. The default is the current feature levels. */

@@ -40,6 +40,12 @@ const SHORT_REPLICA_SHARE = 0.3;
 const POLL_MS = 50;
 const META_PROPERTIES = `${DATA_DIR}/meta.properties`;
 
+/** Whether every partition has an in-sync replica besides any one victim. */
+export function isSurvivable({ image, machines }: WholeCluster): boolean {
+  const partitions = [...image.topics()].flatMap((topic) => topic.partitions);
+  return machines.every(({ isRunning }) => isRunning) && partitions.every(({ isr }) => isr.length > 1);
+}
+
 export class DamagingOutage {
   readonly victim: WholeNode;
   readonly #damaged: FileDamage[] = [];
@@ -49,13 +55,6 @@ export class DamagingOutage {
     const { chance, cluster } = options;
     this.#options = options;
     this.victim = chance.one(chance.is(0.8) ? cluster.nodes : cluster.machines);
-  }
-
-  /** Whether every partition has an in-sync replica besides the victim. */
-  get isSurvivable(): boolean {
-    const { image, machines } = this.#options.cluster;
-    const partitions = [...image.topics()].flatMap((topic) => topic.partitions);
-    return machines.every(({ isRunning }) => isRunning) && partitions.every(({ isr }) => isr.length > 1);
   }
 
   /** Whether `millrace check` rightly reports a damaged file that no start needed. Segments must be repaired. */

@@ -51,6 +51,7 @@ const SEEDS_MIN: Readonly<Record<Probe, number>> = {
   "partition enters the far lane": SHORT,
   "Raft snapshot fetched in pieces": SHORT,
   "Raft log truncated or replaced": SHORT,
+  "witnesses elect a leader": SHORT,
   "a replica delays acks": SHORT,
   "a peer is silent": SHORT,
   "a leader learns of its successor from a follower": SHORT,

@@ -39,7 +39,8 @@ import type { WholeClusterOptions } from "./whole_cluster.ts";
 import { WholeCluster } from "./whole_cluster.ts";
 import { World } from "./world.ts";
 import { STORY_TIERING, StoryTier } from "./tier/story_tier.ts";
-import { DamagingOutage } from "./damaging_outage.ts";
+import { DamagingOutage, isSurvivable } from "./damaging_outage.ts";
+import { RestoringOutage } from "./restoring_outage.ts";
 import { Swarm } from "./swarm.ts";
 import { drawMetadataSlices } from "./metadata_slices.ts";
 import { drawFetchingBrokers, drawProperties, drawSpareCores, drawTuning } from "./thresholds.ts";
@@ -455,24 +456,22 @@ class Story {
 
   #damageInOutage(clients: readonly StoryClient[]): void {
     this.#settle();
-    const outage = (this.#outage = new DamagingOutage({
-      cluster: this.#cluster,
-      chance: this.#chance,
-      losesMemory: this.#losesMemory,
-      tell: (line) => this.#tell(line),
-    }));
+    const tell = (line: string): void => this.#tell(line);
+    const options = { cluster: this.#cluster, chance: this.#chance, losesMemory: this.#losesMemory, tell };
+    if (!this.#losesMemory) this.#strikeUnderLoad(new RestoringOutage(options), clients);
+    const outage = (this.#outage = new DamagingOutage(options));
     this.#damaged = [outage.victim];
     this.#invariants.outage = outage;
     for (let round = 0; round < OUTAGES; round++) this.#strikeUnderLoad(outage, clients);
   }
 
-  #strikeUnderLoad(outage: DamagingOutage, clients: readonly StoryClient[]): void {
+  #strikeUnderLoad(outage: Pick<DamagingOutage, "strike">, clients: readonly StoryClient[]): void {
     const { time } = this.#world;
     const endMs = time.nowMs + LIVENESS_MS_MAX;
     const strikeAt = this.#history.operations + this.#options.operations / 2 / OUTAGES;
     this.#goal = strikeAt + 1;
     this.#play(clients);
-    while (this.#history.operations < strikeAt || !outage.isSurvivable) {
+    while (this.#history.operations < strikeAt || !isSurvivable(this.#cluster)) {
       if (time.nowMs > endMs) throw new Violation(`no progress without faults: ${this.#whatIsMissing()}`);
       this.#step();
     }

@@ -203,5 +203,6 @@ function propertiesOf(seat: Seat, voting: readonly Seat[], options: WholeCluster
       : { "controller.quorum.voters": voting.map((each) => `${each.id}@${addressOf(each)}`).join() }),
     ...(options.fetchingBrokers?.includes(seat.id) === true && { "replica.stream.enable": "false" }),
     ...options.properties,
+    ...options.propertiesOf?.(seat.id),
   };
 }

@@ -92,7 +92,16 @@ export class WholeNode extends Machine {
     this.secondDisk.install(`${SECOND_DIR}/meta.properties`, formatMetaProperties(meta, 0));
   }
 
-  copyDiskOf({ directoryId, disk: original }: WholeNode, kind: "files" | "snapshot"): void {
+  /** Returns what puts the node's volume back as it is now. */
+  takeSnapshot(): () => void {
+    const snapshot = { directoryId: this.directoryId, disk: this.disk.kill() };
+    return () => this.copyDiskOf(snapshot, "snapshot");
+  }
+
+  copyDiskOf(
+    { directoryId, disk: original }: Pick<WholeNode, "directoryId" | "disk">,
+    kind: "files" | "snapshot",
+  ): void {
     const [from, to] = [original.kill(), (this.disk = this.newDisk())];
     const copy = (dir: string): void => {
       to.makeDirectory(dir);

@@ -11,9 +11,18 @@ import type { PartitionRules } from "./partition_change.ts";
 import { LOST_DIRECTORY, directoryFor, isUnsettledDirectory } from "./directories.ts";
 import { NO_LOGS } from "../../core/model/log_report.ts";
 import type { LogsOf } from "../../core/model/log_report.ts";
+import { failureUnitsOf } from "../metadata/plans/failure_domains.ts";
 
 /** From 3.6-IV0 on, an ISR shrink does not bump the leader epoch. */
 const METADATA_VERSION_OF_QUIET_SHRINKS = 12;
+
+/** What the controller has heard from the brokers. */
+export interface Reports {
+  /** Absent: no broker has reported its logs. */
+  readonly logsOf?: LogsOf | undefined;
+  /** Whether this controller has had a heartbeat from a broker. Absent: from all. */
+  readonly hasReported?: ((brokerId: number) => boolean) | undefined;
+}
 
 /**
  * ClusterView: the metadata, with the brokers as they will be once a decision is applied. For example, the consequences
@@ -22,11 +31,15 @@ const METADATA_VERSION_OF_QUIET_SHRINKS = 12;
 export class ClusterView {
   readonly image: MetadataImage;
   readonly logsOf: LogsOf;
+  readonly hasReported: (brokerId: number) => boolean;
   readonly #config: BrokerConfig;
   readonly #brokers: ReadonlyMap<number, BrokerImage>;
   #last: { readonly topic: TopicImage; readonly config: LogConfig } | null = null;
+  #machines: ReadonlyMap<number, number> | null = null;
 
-  constructor(image: MetadataImage, config: BrokerConfig, logsOf: LogsOf = () => NO_LOGS, brokers = image.brokers) {
+  constructor(image: MetadataImage, config: BrokerConfig, reports: Reports = {}, brokers = image.brokers) {
+    const { hasReported = () => true, logsOf = () => NO_LOGS } = reports;
+    this.hasReported = hasReported;
     this.logsOf = logsOf;
     this.image = image;
     this.#config = config;
@@ -37,13 +50,13 @@ export class ClusterView {
   with(...changed: BrokerImage[]): ClusterView {
     const brokers = new Map(this.#brokers);
     for (const broker of changed) brokers.set(broker.id, broker);
-    return new ClusterView(this.image, this.#config, this.logsOf, brokers);
+    return new ClusterView(this.image, this.#config, this, brokers);
   }
 
   without(brokerId: number): ClusterView {
     const brokers = new Map(this.#brokers);
     brokers.delete(brokerId);
-    return new ClusterView(this.image, this.#config, this.logsOf, brokers);
+    return new ClusterView(this.image, this.#config, this, brokers);
   }
 
   broker(id: number): BrokerImage | undefined {
@@ -69,6 +82,8 @@ export class ClusterView {
       hasElr: hasElr(this.image),
       election: election ?? (config.uncleanLeaderElectionEnable ? "unclean" : "online"),
       isAwaited: (id) => this.#hasStoppedWithLease(id, topic.id),
+      hasReported: this.hasReported,
+      machineOf: (id) => (this.#machines ??= failureUnitsOf(this.#brokers)).get(id) ?? id,
       epochRisesOnShrink: this.image.metadataVersion < METADATA_VERSION_OF_QUIET_SHRINKS,
       directoryOf: (id) => directoryFor(this.#brokers.get(id)),
     };

@@ -287,6 +287,7 @@ export class Controller {
       below: (bound) => random.below(bound),
       tryTls,
       logsOf: this.#logs.at(image, this.#options.clock.monotonicMs()),
+      hasReported: (id) => this.#sessions.hasReported(id),
       isSick: (id) => this.#sick.has(id),
       isVoter: this.#options.isVoter,
     });
@@ -333,7 +334,7 @@ export class Controller {
     const { clock, clusterId } = this.#options;
     const known = this.registrationOf(brokerId);
     const isAlive = known !== undefined && this.#sessions.isAlive(brokerId, known.epoch, clock.monotonicMs());
-    return { clusterId, isAlive, hasReported: (id) => this.#sessions.hasReported(id) };
+    return { clusterId, isAlive };
   }
 
   async heartbeat(heartbeat: Heartbeat): Promise<HeartbeatResponse> {
@@ -548,7 +549,8 @@ export class Controller {
       configOf,
       metadata: { latest },
     } = this.#options;
-    return new ClusterView(latest, configOf(latest), this.#logs.at(latest, clock.monotonicMs(), registering));
+    const logsOf = this.#logs.at(latest, clock.monotonicMs(), registering);
+    return new ClusterView(latest, configOf(latest), { logsOf, hasReported: (id) => this.#sessions.hasReported(id) });
   }
 
   #requireBroker(brokerId: number, epoch: number): BrokerImage {

@@ -1,5 +1,6 @@
 import { decide } from "../../core/base/decision_table.ts";
 import type { Row } from "../../core/base/decision_table.ts";
+import { probe } from "../../core/base/probes.ts";
 import { NO_LOGS, extendsLog, isNewerLog } from "../../core/model/log_report.ts";
 import type { LogReport } from "../../core/model/log_report.ts";
 
@@ -21,6 +22,8 @@ export interface Candidates {
   /** The last leader of a leaderless partition, if known. */
   readonly lastLeader: number | null;
   readonly leader: number;
+  /** See `confirmedWitness`. Absent: none. */
+  readonly witness?: number | null;
 }
 
 export interface Election {
@@ -28,6 +31,7 @@ export interface Election {
   readonly leader: number;
   /** The leader may lack records that were acknowledged. */
   readonly losesRecords: boolean;
+  readonly isByWitnesses?: true;
 }
 
 interface ElectionFacts extends Readonly<Record<string, boolean>> {
@@ -35,22 +39,25 @@ interface ElectionFacts extends Readonly<Record<string, boolean>> {
   readonly preferredIsWhole: boolean;
   readonly leaderIsWhole: boolean;
   readonly someoneIsWhole: boolean;
+  readonly witnessesAgree: boolean;
   /** The ISR and the ELR are empty, and the last leader, which should lack the fewest records, is back. */
   readonly lastLeaderIsBack: boolean;
   readonly someoneMayLose: boolean;
 }
 
-type Choice = "preferred" | "stays" | "first whole" | "last leader" | "first alive" | "nobody";
+type Choice = "preferred" | "stays" | "first whole" | "witness" | "last leader" | "first alive" | "nobody";
 
 const NOBODY_WHOLE = { preferredIsWhole: false, leaderIsWhole: false, someoneIsWhole: false };
+const NO_EVIDENCE = { ...NOBODY_WHOLE, witnessesAgree: false };
 
 export const ELECTION_TABLE: readonly Row<Choice, ElectionFacts>[] = [
   { name: "preferred", when: { preferredIsWhole: true } },
   { name: "stays", when: { preferredIsWhole: false, leaderIsWhole: true } },
   { name: "first whole", when: { preferredIsWhole: false, leaderIsWhole: false, someoneIsWhole: true } },
-  { name: "last leader", when: { ...NOBODY_WHOLE, lastLeaderIsBack: true } },
-  { name: "first alive", when: { ...NOBODY_WHOLE, lastLeaderIsBack: false, someoneMayLose: true } },
-  { name: "nobody", when: { ...NOBODY_WHOLE, lastLeaderIsBack: false, someoneMayLose: false } },
+  { name: "witness", when: { ...NOBODY_WHOLE, witnessesAgree: true } },
+  { name: "last leader", when: { ...NO_EVIDENCE, lastLeaderIsBack: true } },
+  { name: "first alive", when: { ...NO_EVIDENCE, lastLeaderIsBack: false, someoneMayLose: true } },
+  { name: "nobody", when: { ...NO_EVIDENCE, lastLeaderIsBack: false, someoneMayLose: false } },
 ];
 
 /** `canLead`: whether a replica is in service, with the directory that holds it. */
@@ -60,7 +67,7 @@ export function elect(
   canLead: (brokerId: number) => boolean,
   logs = NO_LOGS,
 ): Election {
-  const { eligible, isr, lastLeader, leader, replicas } = candidates;
+  const { eligible, isr, lastLeader, leader, replicas, witness = null } = candidates;
   // ISR members are at least as current as ELR members, so the ELR counts only when the ISR is empty.
   const haveAll = isr.length > 0 ? isr : eligible;
   const isWhole = (id: number) => haveAll.includes(id) && canLead(id);
@@ -75,6 +82,7 @@ export function elect(
     preferredIsWhole: kind === "preferred" && isWhole(replicas[0]!),
     leaderIsWhole: isWhole(leader),
     someoneIsWhole: firstWhole !== undefined,
+    witnessesAgree: witness !== null && canLead(witness),
     lastLeaderIsBack: haveAll.length === 0 && lastLeader !== null && canLead(lastLeader),
     someoneMayLose: kind === "unclean" && firstAlive !== undefined,
   });
@@ -85,6 +93,9 @@ export function elect(
       return { leader, losesRecords: false };
     case "first whole":
       return { leader: firstWhole!, losesRecords: false };
+    case "witness":
+      probe("witnesses elect a leader");
+      return { leader: mostComplete(witness!, extendsLog), losesRecords: false, isByWitnesses: true };
     case "last leader":
       if (logs.isIncomplete && kind !== "unclean") return { leader: NO_LEADER, losesRecords: false };
       // A newer epoch is no proof here: the last leader may have committed records of an older one.

@@ -15,6 +15,7 @@ import { NO_LEADER } from "./election.ts";
 import type { PartitionEdit } from "./partition_change.ts";
 import { changeOf, changes, eachPartition, somePartition } from "./partition_search.ts";
 import type { Search, Visit } from "./partition_search.ts";
+import { countsOn } from "../metadata/last_known.ts";
 
 /**
  * Plans the partition changes caused by a broker joining or leaving. Those of a broker that leaves are written before
@@ -133,35 +134,42 @@ export function* continueShutdown(view: ClusterView, brokerId: number, held: rea
 }
 
 /**
- * A new process replaces the registered one. `wasClean` means that the old one had persisted everything it
- * acknowledged; otherwise the broker is no longer an eligible leader.
- *
- * After an outage of the whole cluster the other members of an ISR may be dead, though not fenced yet. A
- * clean broker stays in such an ISR, or the partition would be left to brokers that may never return.
+ * How a broker's previous process ended. "clean": it had persisted everything it acknowledged. "fsynced": its files say
+ * so too, but they could be a snapshot.
  */
-export function replaceIncarnation(
-  view: ClusterView,
-  brokerId: number,
-  wasClean: boolean,
-  hasReported: (brokerId: number) => boolean = () => true,
-): Steps {
-  if (view.image.tally.electableOn(brokerId) === 0) return [];
+export type IncarnationEnd = "clean" | "fsynced" | "unclean";
+
+/**
+ * A new process replaces the registered one. Only after a clean end is the broker still an eligible leader.
+ *
+ * After an outage of the whole cluster the other members of an ISR may be dead, though not fenced yet. A clean broker
+ * stays in such an ISR, and one that had fsynced becomes a witness, or the partition would be left to brokers that may
+ * never return.
+ */
+export function replaceIncarnation(view: ClusterView, brokerId: number, end: IncarnationEnd): Steps {
+  const { tally } = view.image;
+  if (tally.electableOn(brokerId) + tally.leaderless === 0) return [];
   const after = view.without(brokerId);
-  if (wasClean) {
+  const othersIn = ({ isr }: PartitionImage): number[] => isr.filter((id) => id !== brokerId);
+  const isRunning = (id: number): boolean => after.isInService(id) && after.hasReported(id);
+  if (end === "clean") {
     return changes(
       after,
       ({ isr }) => isr.includes(brokerId),
-      ({ isr }) => {
-        const others = isr.filter((id) => id !== brokerId);
-        const isRelieved = others.length === 0 || others.some((id) => after.isInService(id) && hasReported(id));
-        return isRelieved ? { isr: others } : {};
+      (partition) => {
+        const others = othersIn(partition);
+        return others.length === 0 || others.some(isRunning) ? { isr: others } : {};
       },
     );
   }
   return changes(
     after,
-    (partition) => isInSets(partition, brokerId),
-    (partition) => ({ isr: partition.isr.filter((id) => id !== brokerId), lostReplicas: [brokerId] }),
+    (partition) => countsOn(partition, brokerId),
+    (partition) => {
+      const isr = othersIn(partition);
+      const isWitness = end === "fsynced" && partition.replicas.length > 1 && !isr.some(isRunning);
+      return { isr, lostReplicas: [brokerId], ...(isWitness && { witness: brokerId }) };
+    },
   );
 }
 
@@ -170,7 +178,7 @@ export function* unregisterBroker(view: ClusterView, brokerId: number): Steps {
   const { epoch } = view.broker(brokerId)!;
   // A node that later registers with this ID must get replicas again.
   const uncordon = configRecord(ConfigResourceType.BROKER, String(brokerId), CORDON_CONFIG, null);
-  yield* replaceIncarnation(view, brokerId, false);
+  yield* replaceIncarnation(view, brokerId, "unclean");
   const leases = leaseRecords(view.image, brokerId, epoch, { version: 0, topicIds: [] });
   yield stepOf(...leases, ...(hasCordonConfig(view.image, brokerId) ? [uncordon] : []), {
     kind: "unregisterBroker",
@@ -203,8 +211,4 @@ function* leadersFirst(
       leaders.has(partition.leader) === isLed && isConcerned(partition, topic, index);
     yield* changes(view, isDue, edit);
   }
-}
-
-function isInSets({ eligibleLeaderReplicas, isr }: PartitionImage, brokerId: number): boolean {
-  return isr.includes(brokerId) || eligibleLeaderReplicas.includes(brokerId);
 }

@@ -11,6 +11,9 @@ import type { ElectionKind } from "./election.ts";
 import { completedReassignment } from "./reassignment.ts";
 import { NO_LOGS } from "../../core/model/log_report.ts";
 import { isDamaged, standInFor } from "./damaged_leader.ts";
+import { NOTHING_KNOWN, formatLastKnown, parseLastKnown, withoutReplicas } from "../metadata/last_known.ts";
+import type { LastKnown } from "../metadata/last_known.ts";
+import { confirmedWitness } from "./witnesses.ts";
 
 /** PartitionImage.leaderRecoveryState */
 export const RecoveryState = { RECOVERED: 0, RECOVERING: 1 } as const;
@@ -24,7 +27,9 @@ export interface PartitionEdit {
   readonly leaderRecoveryState?: number;
   /** Replicas that restarted and may have lost acknowledged records. */
   readonly lostReplicas?: readonly number[];
-  /** The leader candidates when the ISR and the ELR are empty. */
+  /** One of `lostReplicas` that becomes or stays a witness. */
+  readonly witness?: number;
+  /** See last_known.ts. */
   readonly lastKnownElr?: readonly number[];
   /** The leader epoch rises, even when the leader stays. */
   readonly beginsEpoch?: boolean;
@@ -43,6 +48,10 @@ export interface PartitionRules {
   readonly election: ElectionKind;
   /** Whether the broker stopped in order with acknowledged records that are uncommitted. Absent: none did. */
   readonly isAwaited?: (brokerId: number) => boolean;
+  /** Whether this controller has had a heartbeat from the broker. Absent: from all. */
+  readonly hasReported?: (brokerId: number) => boolean;
+  /** Equal for brokers that fail together. Absent: none do. */
+  readonly machineOf?: (brokerId: number) => number;
   /** Before Kafka 3.6 followers needed a new leader epoch when the in-sync set shrank. */
   readonly epochRisesOnShrink: boolean;
   /** The default directory for a new replica. */
@@ -63,22 +72,29 @@ export function nextPartition(
   const lost = edit.lostReplicas ?? [];
   // A removed replica deletes its log, so it is empty if it is added again.
   const stays = (id: number) => before.replicas.includes(id) && moved.replicas.includes(id);
-  const eligible = rules.hasElr ? eligibleAfter(before, moved.isr, lost, rules.minIsr).filter(stays) : [];
-  const lastKnownElr = moved.lastKnownElr.filter((id) => logs.reports.get(id)?.isLost !== true);
-  const [known = NO_LEADER, ...more] = lastKnownElr;
-  const lastLeader = rules.hasElr && more.length === 0 && stays(known) ? known : null;
+  const lastKnownElr = withoutReplicas(moved.lastKnownElr, (id) => logs.reports.get(id)?.isLost === true);
+  const known = parseLastKnown(lastKnownElr);
+  const witnesses = rules.hasElr ? witnessesAfter(before, known, edit).filter(stays) : [];
+  // With witnesses there is no leader, so nothing is committed without a replica that leaves the ISR.
+  const minIsr = witnesses.length > 0 ? Infinity : rules.minIsr;
+  const eligible = rules.hasElr ? eligibleAfter(before, moved.isr, lost, minIsr).filter(stays) : [];
+  const lastLeader = rules.hasElr && stays(known.leader) ? known.leader : null;
   const standIn = lastLeader === null ? null : standInFor(lastLeader, moved.replicas, rules.minIsr, logs);
-  const awaited = eligible.filter((id) => rules.isAwaited?.(id) === true && [before.leader, known].includes(id));
+  const awaited = eligible.filter((id) => rules.isAwaited?.(id) === true && [before.leader, known.leader].includes(id));
   const electable = awaited.length > 0 ? awaited : eligible;
-  const { leader, losesRecords } = elect(
-    { replicas: moved.replicas, isr: moved.isr, eligible: electable, lastLeader: standIn, leader: before.leader },
+  const incumbent = witnesses.length > 0 && before.leader === NO_LEADER ? known.leader : before.leader;
+  const canLead = witnesses.length > 0 ? canLeadAfterOutage(moved.isr, incumbent, rules) : rules.canLead;
+  const isSettled = awaited.length === 0 && !moved.isr.some(rules.canLead);
+  const witness = isSettled ? confirmedWitness(witnesses, logs, rules.machineOf ?? Number) : null;
+  const { isByWitnesses, leader, losesRecords } = elect(
+    { replicas: moved.replicas, isr: moved.isr, eligible: electable, lastLeader: standIn, leader: incumbent, witness },
     rules.election,
-    (id) => rules.canLead(id) && !isDamaged(logs.reports.get(id)),
+    (id) => canLead(id) && !isDamaged(logs.reports.get(id)),
     logs,
   );
   const isNew = leader !== before.leader;
   const hasLost = isNew && losesRecords;
-  const startsAlone = hasLost || eligible.includes(leader);
+  const startsAlone = hasLost || isByWitnesses === true || eligible.includes(leader);
   const isr = startsAlone ? [leader] : isrAfter(before, moved.isr, rules.hasElr);
   // After a lowered min.insync.replicas an elected replica may commit at once, and the others fall behind.
   const staysEligible = !hasLost && (leader === NO_LEADER || isr.length < rules.minIsr);
@@ -88,6 +104,8 @@ export function nextPartition(
     edit.beginsEpoch === true ||
     !containsAll(moved.replicas, before.replicas) ||
     (rules.epochRisesOnShrink && !containsAll(isr, before.isr));
+  const isAbsent = (id: number): boolean => !witnesses.includes(id) || !logs.reports.has(id);
+  const absent = isByWitnesses ? moved.replicas.filter(isAbsent) : known.absent;
   const after: PartitionImage = {
     replicas: moved.replicas,
     directories: directoriesAfter(before, moved.replicas, edit.directories, rules),
@@ -99,7 +117,9 @@ export function nextPartition(
     leaderEpoch: (before.leaderEpoch + (epochRises ? 1 : 0)) as LeaderEpoch,
     partitionEpoch: before.partitionEpoch + 1,
     eligibleLeaderReplicas: staysEligible ? eligible.filter((id) => id !== leader) : [],
-    lastKnownElr: lastLeaderAfter({ leader: before.leader, lastKnownElr }, leader, epochRises, rules.hasElr),
+    lastKnownElr: rules.hasElr
+      ? lastKnownAfter(before.leader, { ...known, witnesses, absent }, { ...moved, isr, leader }, epochRises)
+      : lastKnownElr,
   };
   assertSafeChange(before, after, rules);
   return isSameState(before, after) ? before : after;
@@ -176,16 +196,38 @@ function isrAfter(before: PartitionImage, isr: readonly number[], hasElr: boolea
   return isr.length === 0 && !hasElr ? before.isr : isr;
 }
 
+function witnessesAfter(before: PartitionImage, known: LastKnown, edit: PartitionEdit): readonly number[] {
+  const { lostReplicas = [], witness } = edit;
+  const kept = before.leader === NO_LEADER ? known.witnesses.filter((id) => !lostReplicas.includes(id)) : [];
+  return witness === undefined ? kept : [...kept, witness];
+}
+
+/**
+ * After an outage, brokers that are dead count as in service until their sessions expire. As a leader, one of them
+ * could for all we know commit without the witnesses. The last leader is waited for, as it may have `acks=1` records.
+ */
+function canLeadAfterOutage(
+  isr: readonly number[],
+  lastLeader: number,
+  rules: PartitionRules,
+): (id: number) => boolean {
+  const { canLead, hasReported = () => true } = rules;
+  const isLeaderAwaited = isr.includes(lastLeader) && canLead(lastLeader) && !hasReported(lastLeader);
+  return (id) => !isLeaderAwaited && canLead(id) && hasReported(id);
+}
+
 /** The last leader is recorded only while the partition is leaderless. */
-function lastLeaderAfter(
-  before: Pick<PartitionImage, "lastKnownElr" | "leader">,
-  leader: number,
+function lastKnownAfter(
+  leaderBefore: number,
+  known: LastKnown,
+  after: Pick<PartitionImage, "isr" | "leader" | "replicas">,
   epochRises: boolean,
-  hasElr: boolean,
 ): readonly number[] {
-  if (!hasElr || !epochRises) return before.lastKnownElr;
-  if (leader !== NO_LEADER) return [];
-  return before.leader === NO_LEADER ? before.lastKnownElr : [before.leader];
+  if (after.leader === NO_LEADER) {
+    return formatLastKnown({ ...known, leader: leaderBefore === NO_LEADER ? known.leader : leaderBefore, absent: [] });
+  }
+  const absent = known.absent.filter((id) => after.replicas.includes(id) && !after.isr.includes(id));
+  return formatLastKnown({ ...(epochRises ? NOTHING_KNOWN : known), absent });
 }
 
 function directoriesAfter(

@@ -14,6 +14,7 @@ import { NO_LEADER } from "./election.ts";
 import { fenceBrokers } from "./membership.ts";
 import { PartitionDrafts } from "./partition_drafts.ts";
 import { changes } from "./partition_search.ts";
+import { withoutReplicas } from "../metadata/last_known.ts";
 
 /** A replica and the log directory that holds it (KIP-858). */
 export interface PlacedReplica {
@@ -45,7 +46,7 @@ export function planDirectories(
     const directories = new Map([[brokerId, directoryId]]);
     // The other replicas would truncate their logs to that of a last leader which starts empty.
     const isEmptied = partition.replicas.length > 1 && hasLostDirectory(partition, brokerId, online);
-    const lastKnownElr = partition.lastKnownElr.filter((id) => id !== brokerId || !isEmptied);
+    const lastKnownElr = withoutReplicas(partition.lastKnownElr, (id) => id === brokerId && isEmptied);
     drafts.change(view, topic, partitionIndex, { directories, lastKnownElr });
     // A broker that registered before metadata.version 3.7-IV2 has named no directories.
     if (directoryId === LOST_DIRECTORY || (online.length > 0 && !online.includes(directoryId))) {

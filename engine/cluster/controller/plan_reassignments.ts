@@ -33,7 +33,7 @@ export function planReassignments(
   allowsOtherFactor: boolean,
 ): Steps<Outcome> {
   const drafts = new PartitionDrafts(context.image);
-  const view = new ClusterView(context.image, context.config, context.logsOf);
+  const view = new ClusterView(context.image, context.config, context);
   const budget = new PartitionBudget(context);
   return drafts.steps(requests, ({ partitionIndex, replicas, topic: name }) => {
     const planned = attempt(() => {
@@ -111,7 +111,7 @@ export function planElections(
   kind: Exclude<ElectionKind, "online">,
 ): Steps<Outcome> {
   const drafts = new PartitionDrafts(context.image);
-  const view = new ClusterView(context.image, context.config, context.logsOf);
+  const view = new ClusterView(context.image, context.config, context);
   return drafts.steps(requests, ({ partitionIndex, topic: name }) => {
     const topic = context.image.topic(name);
     if (topic === undefined) return refused(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `No such topic as ${name}`);

@@ -1,5 +1,6 @@
 import { assert } from "../../core/base/assert.ts";
 import type { PartitionImage } from "../metadata/image.ts";
+import { lastKnownReplicas } from "../metadata/last_known.ts";
 
 /** The partition fields that a reassignment changes. */
 export type Assignment = Pick<PartitionImage, "replicas" | "isr" | "addingReplicas" | "removingReplicas">;
@@ -22,7 +23,7 @@ export function startReassignment(
   const mayLead =
     before.isr.length > 0
       ? [before.isr, before.isr.filter(canLead)]
-      : [before.eligibleLeaderReplicas, before.lastKnownElr];
+      : [before.eligibleLeaderReplicas, lastKnownReplicas(before).slice(0, 1)];
   const mayGo = !mayLead.some((ids) => ids.length > 0 && ids.every(isGivenUp));
   const [replicas, isr] = mayGo
     ? [before.replicas.filter((id) => !isGivenUp(id)), before.isr.filter((id) => !isGivenUp(id))]

@@ -9,6 +9,7 @@ import { ErrorCode } from "../../core/model/error_code.ts";
 import type { ClusterView } from "./cluster_view.ts";
 import { LOST_DIRECTORY, isUnsettledDirectory } from "./directories.ts";
 import { replaceIncarnation } from "./membership.ts";
+import type { IncarnationEnd } from "./membership.ts";
 
 /** The internal form of a BrokerRegistration (62) request. */
 export interface BrokerRegistration {
@@ -24,6 +25,8 @@ export interface BrokerRegistration {
   readonly previousEpoch: number;
   /** An epoch whose process this one knows to have ended, although not cleanly. Absent or -1: none. */
   readonly endedEpoch?: number;
+  /** An epoch in which it fsynced all that it acknowledged, by its own files (WitnessNotes). Absent or -1: none. */
+  readonly fsyncedEpoch?: number;
   /** The highest leader epoch in its logs, if it has replicas but no metadata log. Otherwise absent or -1. */
   readonly forgottenEpoch?: number;
 }
@@ -44,8 +47,6 @@ export interface RegistrationContext {
   readonly isAlive: boolean;
   /** Where the record of the next step goes. */
   readonly nextOffset: () => number;
-  /** Whether this controller has had a heartbeat from a broker. Absent: from all. */
-  readonly hasReported?: (brokerId: number) => boolean;
 }
 
 export interface PlannedRegistration {
@@ -73,8 +74,7 @@ export function* registerBroker(
   if (!isNewIncarnation && isUnchanged(known, { ...registration, logDirs })) {
     return { brokerEpoch: known.epoch, isNewIncarnation };
   }
-  const wasClean = known === undefined || known.epoch === registration.previousEpoch;
-  if (isNewIncarnation && known !== undefined) yield* replaceIncarnation(view, brokerId, wasClean, context.hasReported);
+  if (isNewIncarnation && known !== undefined) yield* replaceIncarnation(view, brokerId, endOf(known, registration));
   const brokerEpoch = isNewIncarnation ? context.nextOffset() : known!.epoch;
   const version = registerBrokerVersion(image.metadataVersion);
   yield stepOf({
@@ -114,6 +114,11 @@ export function checkRegistration(
   }
   if (recordsDirectories(view.image.metadataVersion)) checkDirectories(view, registration);
   checkFeatures(view.image, registration);
+}
+
+function endOf({ epoch }: BrokerImage, { fsyncedEpoch, previousEpoch }: BrokerRegistration): IncarnationEnd {
+  if (previousEpoch === epoch) return "clean";
+  return fsyncedEpoch === epoch ? "fsynced" : "unclean";
 }
 
 function isUnchanged(known: BrokerImage, registration: BrokerRegistration): boolean {

@@ -220,6 +220,7 @@ export class ClusterMember implements Suspicions {
       rack,
       logDirs: directories.ids,
       previousEpoch,
+      fsyncedEpoch: joining.fsyncedEpoch,
       forgottenEpoch,
     };
     this.#epoch = await this.#register(this.#registration);
@@ -278,14 +279,15 @@ export class ClusterMember implements Suspicions {
       }));
       return new ReplicaRoles({ nodeId, clock, lagMsMax, replication, leases, image, checkpointedHighWatermark });
     };
-    return { metadata, roles, peers: this.#peers, retractCleanShutdown: () => this.#retractCleanShutdown() };
+    return { metadata, roles, peers: this.#peers, retractCleanShutdown: (isWitness) => this.#retract(isWitness) };
   }
 
   /** Only a new incarnation can tell the controller; no heartbeat goes out, or unfences it, before that. */
-  #retractCleanShutdown(): number {
+  #retract(isWitness: boolean): number {
     const { logger, random } = this.#options;
     logger.warn("recovery found damage: this broker registers again, as one that may have lost records");
-    const epochs = { previousEpoch: -1, endedEpoch: this.#epoch, forgottenEpoch: -1 };
+    const fsyncedEpoch = isWitness ? this.#epoch : -1;
+    const epochs = { previousEpoch: -1, endedEpoch: this.#epoch, forgottenEpoch: -1, fsyncedEpoch };
     this.#registration = { ...this.#registration!, ...epochs, incarnationId: random.uuid() };
     this.#mustRegister = true;
     return this.#epoch;

@@ -33,14 +33,20 @@ export interface LogTruncator {
   reopenLog(log: Log): Log;
 }
 
-export interface FollowerOptions {
+/** What the latest metadata says of this replica. */
+export interface Standing {
+  /** Whether it is in the ISR. */
+  readonly isInSync: () => boolean;
+  /** See `LastKnown.absent`. Its high watermark is only that of its last checkpoint. */
+  readonly wasAbsent: () => boolean;
+  /** See `isExtraReplica`. */
+  readonly isExtra: () => boolean;
+}
+
+export interface FollowerOptions extends Standing {
   readonly partition: Partition;
   readonly leaderId: number;
   readonly truncator: LogTruncator;
-  /** Whether this replica is in the ISR according to the metadata. */
-  readonly isInSync: () => boolean;
-  /** See `isExtraReplica`. */
-  readonly isExtra: () => boolean;
   /** Throttles a replica that is outside the ISR. */
   readonly rate: CopyRate;
   readonly nowMs: () => number;
@@ -284,7 +290,8 @@ export class Follower implements FollowedPartition {
     if (offset >= log.logEndOffset) return;
     // A topic that allows unclean elections has accepted such losses.
     const from = Math.max(offset, log.front.missingBelow ?? log.localStartOffset) as Offset;
-    const losesCommitted = from < this.highWatermark && !log.config.uncleanLeaderElectionEnable;
+    const mayBeCommitted = from < this.highWatermark || this.#options.wasAbsent();
+    const losesCommitted = mayBeCommitted && !log.config.uncleanLeaderElectionEnable;
     if (offset < from) {
       return this.#replace(async (truncator) =>
         truncator.restartLog(losesCommitted ? await truncator.truncateLog(log, from, true) : log, leaderStart),

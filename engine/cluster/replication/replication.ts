@@ -9,7 +9,7 @@ import type { ThrottledNode } from "../metadata/configs/copy_rate.ts";
 import type { PartitionImage } from "../metadata/image.ts";
 import type { Partition, Successor } from "../../storage/partition/partition.ts";
 import { Follower } from "./follower.ts";
-import type { LogTruncator } from "./follower.ts";
+import type { LogTruncator, Standing } from "./follower.ts";
 import { IsrKeeper } from "./isr_keeper.ts";
 import { FetchLanes } from "./fetch_lanes.ts";
 import type { LostLeaders } from "./lost_leaders.ts";
@@ -97,7 +97,7 @@ export class Replication {
     this.#isrs.lookAtAll();
   }
 
-  follow(partition: Partition, state: PartitionImage, isInSync: () => boolean, isExtra: () => boolean): void {
+  follow(partition: Partition, state: PartitionImage, standing: Standing): void {
     const { isr, leader: leaderId, leaderEpoch } = state;
     const before = this.#followed.get(partition);
     if (before?.leaderId === leaderId && before.leaderEpoch === leaderEpoch) return;
@@ -113,17 +113,7 @@ export class Replication {
     const lifetime = this.#lifetime;
     const rate = this.#rate;
     const nowMs = (): number => clock.monotonicMs();
-    const follower = new Follower({
-      partition,
-      leaderId,
-      truncator,
-      isInSync,
-      isExtra,
-      rate,
-      nowMs,
-      lifetime,
-      backoffMs,
-    });
+    const follower = new Follower({ partition, leaderId, truncator, ...standing, rate, nowMs, lifetime, backoffMs });
     this.#followed.set(partition, follower);
     this.#fetcherOf(leaderId).follow(follower);
   }

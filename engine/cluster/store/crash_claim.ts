@@ -8,7 +8,7 @@ import { ownTopicConfigs, reconfiguredTopics } from "../metadata/configs/topic_c
 import type { MetadataImage, TopicImage } from "../metadata/image.ts";
 import type { ImageDelta } from "../metadata/image_delta.ts";
 import type { LogConfig } from "../../core/config/log_config.ts";
-import type { CrashNotes } from "./crash_notes.ts";
+import { countsOn } from "../metadata/last_known.ts";
 import type { StoredPartition } from "./stored_partitions.ts";
 
 const NO_CONFIGS: ReadonlyMap<string, string> = new Map();
@@ -29,17 +29,29 @@ export interface ClaimingNode {
  */
 export function isDamagedReplica(
   directory: LogDirectories,
-  { name, partitions }: TopicImage,
+  topic: TopicImage,
   index: number,
   { log, wasKilled }: { readonly log: Log | undefined; readonly wasKilled: boolean },
 ): boolean {
-  if (partitions[index]!.replicas.length < 2 || !directory.hasPartition(name, index)) return false;
-  if (!wasKilled) return directory.damageOf(name, index) !== null;
-  if (log === undefined) return true;
-  const { deletedSegments, truncatedBytes } = log.recovery;
-  return (
-    deletedSegments + truncatedBytes > 0 || log.logEndOffset < (directory.checkpointedHighWatermark(name, index) ?? 0)
-  );
+  if (!isShared(directory, topic, index)) return false;
+  if (!wasKilled) return directory.damageOf(topic.name, index) !== null;
+  if (lacksCommitted(directory, topic, index, log)) return true;
+  return log!.recovery.deletedSegments + log!.recovery.truncatedBytes > 0;
+}
+
+/** The same for a witness. A torn tail is usual after a power cut, and the other witness makes up for a false one. */
+export function lacksCommitted(directory: LogDirectories, topic: TopicImage, index: number, log?: Log): boolean {
+  if (!isShared(directory, topic, index)) return false;
+  return log === undefined || log.logEndOffset < (directory.checkpointedHighWatermark(topic.name, index) ?? 0);
+}
+
+function isShared(directory: LogDirectories, { name, partitions }: TopicImage, index: number): boolean {
+  return partitions[index]!.replicas.length > 1 && directory.hasPartition(name, index);
+}
+
+/** Whether the controller takes the broker for one with all committed records of some partition. */
+export function isCountedOn(image: MetadataImage, nodeId: number): boolean {
+  return Iterator.from(image.topics()).some(({ partitions }) => partitions.some((each) => countsOn(each, nodeId)));
 }
 
 /**
@@ -49,8 +61,8 @@ export function isDamagedReplica(
 export function hasForeignReplica(image: MetadataImage, nodeId: number, stored: readonly StoredPartition[]): boolean {
   return stored.some(({ partition: index, topic: name, topicId }) => {
     const topic = image.topic(name);
-    const { eligibleLeaderReplicas = [], isr = [] } = topic?.partitions[index] ?? {};
-    if (!isr.includes(nodeId) && !eligibleLeaderReplicas.includes(nodeId)) return false;
+    const partition = topic?.partitions[index];
+    if (partition === undefined || !countsOn(partition, nodeId)) return false;
     return (topicId ?? topic!.id) !== topic!.id;
   });
 }
@@ -59,7 +71,7 @@ export function hasForeignReplica(image: MetadataImage, nodeId: number, stored: 
  * Notes the broker's epoch once it is unfenced, and so has admitted any damage. One topic with flush.mode=os
  * ends that for the run: its acknowledged records depend on a write-back that may fail unnoticed.
  */
-export function keepCrashNotes(node: ClaimingNode, notes: CrashNotes): void {
+export function keepCrashNotes(node: ClaimingNode, note: (epoch: number) => void): void {
   const syncsByDefault = (): boolean => durabilityOf(node.config.logConfig(NO_CONFIGS)).syncsBeforeAck;
   // Parsing every topic's configs would take seconds.
   const syncs = (topic: TopicImage): boolean =>
@@ -73,7 +85,7 @@ export function keepCrashNotes(node: ClaimingNode, notes: CrashNotes): void {
     hasSynced &&= Iterator.from(didByDefault && !syncsByDefault() ? image.topics() : changed).every(syncs);
     didByDefault = syncsByDefault();
     const own = image.brokers.get(node.nodeId);
-    if (!hasSynced) notes.write(NO_BROKER_EPOCH);
-    else if (own?.fenced === false) notes.write(own.epoch);
+    if (!hasSynced) note(NO_BROKER_EPOCH);
+    else if (own?.fenced === false) note(own.epoch);
   });
 }

@@ -7,6 +7,7 @@ import type { Offset } from "../../core/model/offsets.ts";
 import type { Problem } from "../../core/model/problem.ts";
 import type { AckLeases, Partition, Successor } from "../../storage/partition/partition.ts";
 import type { Replication } from "../replication/replication.ts";
+import { parseLastKnown } from "../metadata/last_known.ts";
 
 export interface ReplicaRolesOptions {
   readonly nodeId: number;
@@ -60,7 +61,8 @@ export class ReplicaRoles {
     if (state.leader < 0 || isLeaving === true) return replication.forget(partition);
     const now = () => this.#options.image().topicById(topicId)?.partitions[index];
     const isInSync = () => now()?.isr.includes(nodeId) === true;
-    replication.follow(partition, state, isInSync, () => isExtraReplica(now(), nodeId));
+    const wasAbsent = (): boolean => parseLastKnown(now()?.lastKnownElr ?? []).absent.includes(nodeId);
+    replication.follow(partition, state, { isInSync, wasAbsent, isExtra: () => isExtraReplica(now(), nodeId) });
   }
 
   /** A sick leader is slow to apply metadata, and its clients would wait meanwhile. */

@@ -10,8 +10,9 @@ import { holdAll, makeDirectories } from "./held_directories.ts";
 import { hasMetadataFiles, refuseDamage, refuseLost, topicsWithoutMetadata } from "./lost_metadata.ts";
 import type { ReplicasAtStart } from "./served_topics.ts";
 import { appendStart, checkServable, openIdentity, startRecords } from "./store_start.ts";
-import { hasForeignReplica, isDamagedReplica, keepCrashNotes } from "./crash_claim.ts";
+import { hasForeignReplica, isCountedOn, isDamagedReplica, keepCrashNotes, lacksCommitted } from "./crash_claim.ts";
 import { CrashNotes } from "./crash_notes.ts";
+import { WitnessNotes } from "./witness_notes.ts";
 import {
   firstMeta,
   identifyDirectories,
@@ -125,6 +126,9 @@ export async function openMember(
   const members = [{ directory: first, disk }, ...others];
   const notes = new CrashNotes(members);
   const killedEpoch = isUnclean(directory.dataRunEnd) ? notes.read() : NO_BROKER_EPOCH;
+  const witnessNotes = new WitnessNotes(members);
+  const fsyncedEpoch = isUnclean(directory.dataRunEnd) ? witnessNotes.read() : NO_BROKER_EPOCH;
+  const noteEpoch = (epoch: number): void => [notes, witnessNotes].forEach((each) => each.write(epoch));
   try {
     const identity = openIdentity({ directory: first, config, disk, clock, random, clusterId });
     const { directoryId } = identity;
@@ -137,24 +141,32 @@ export async function openMember(
     };
     const previousEpoch = Math.max(directory.previousBrokerEpoch, killedEpoch);
     const forgottenEpoch = highestLeaderEpoch(isMetadataNew ? members : []);
-    const joined = await join({ directoryId, previousEpoch, forgottenEpoch, directory, environment, directories });
+    const epochs = { previousEpoch, fsyncedEpoch, forgottenEpoch };
+    const joined = await join({ ...epochs, directoryId, directory, environment, directories });
     let retractedEpoch = NO_BROKER_EPOCH;
     const vouchForStop = (epoch: number | undefined) => {
-      notes.write(NO_BROKER_EPOCH); // from here on the clean-shutdown marker alone decides
+      noteEpoch(NO_BROKER_EPOCH); // from here on the clean-shutdown marker alone decides
       return epoch === retractedEpoch ? NO_BROKER_EPOCH : epoch;
     };
     const parts = { options, environment, directory, places, vouchForStop, isMetadataNew };
     const claimsWhole = previousEpoch !== NO_BROKER_EPOCH;
     const wasKilled = killedEpoch !== NO_BROKER_EPOCH;
     const stored = await readStoredPartitions(directory, clock);
-    let hasLoss = claimsWhole && hasForeignReplica(joined.metadata.image, config.nodeId, stored);
+    const claimsFsynced = fsyncedEpoch !== NO_BROKER_EPOCH;
+    const hasForeign =
+      (claimsWhole || claimsFsynced) && hasForeignReplica(joined.metadata.image, config.nodeId, stored);
+    let hasLoss = hasForeign;
+    let isWitness = claimsFsynced && !hasForeign;
     const inspect: ReplicasAtStart["inspect"] = (topic, index, log) => {
       hasLoss ||= claimsWhole && isDamagedReplica(directory, topic, index, { log, wasKilled });
+      isWitness &&= !lacksCommitted(directory, topic, index, log);
     };
     store = new Store({ ...parts, ...identity, ...joined, atStart: { stored, inspect } });
     await store.followed;
-    if (hasLoss) retractedEpoch = joined.retractCleanShutdown();
-    keepCrashNotes(store, notes);
+    // A broker that is in no ISR, and no witness anywhere, has nothing to take back.
+    hasLoss ||= claimsFsynced && !isWitness && isCountedOn(store.image, config.nodeId);
+    if (hasLoss) retractedEpoch = joined.retractCleanShutdown(isWitness);
+    keepCrashNotes(store, noteEpoch);
     return store;
   } catch (error) {
     // The first node back after an outage may give up waiting for a quorum: its notes stay valid.

@@ -66,6 +66,8 @@ export interface Joining {
   /** The broker epoch of the previous run if it lost no acknowledged record; otherwise -1. */
   readonly previousEpoch: number;
   /** See BrokerRegistration. */
+  readonly fsyncedEpoch: number;
+  /** See BrokerRegistration. */
   readonly forgottenEpoch: number;
   readonly directory: LogDirectories;
   /** The environment of the first directory, which has the metadata log. */
@@ -78,8 +80,11 @@ export interface Joined {
   readonly metadata: StoreMetadata;
   readonly roles: NonNullable<ServedTopicsOptions["roles"]>;
   readonly peers: Peers;
-  /** Recovery has disproved `previousEpoch`. Returns the broker epoch that was registered with it. */
-  readonly retractCleanShutdown: () => number;
+  /**
+   * Recovery has disproved `previousEpoch` and, unless the broker `isWitness`, `fsyncedEpoch`. Returns the broker epoch
+   * that was registered with them.
+   */
+  readonly retractCleanShutdown: (isWitness: boolean) => number;
   /** Absent: the controller plans what it is sent. */
   readonly controller?: RemoteController;
   /** Called when a replica of the topic has changed directories. */

@@ -41,6 +41,7 @@ export type Probe =
   | "partition enters the far lane"
   | "Raft snapshot fetched in pieces"
   | "Raft log truncated or replaced"
+  | "witnesses elect a leader"
   | "a replica delays acks"
   | "a peer is silent"
   | "a leader learns of its successor from a follower"

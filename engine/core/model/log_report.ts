@@ -44,6 +44,13 @@ export function extendsLog(log: LogReport, other: LogReport): boolean {
   return hasRecords ? atEnd.epoch === lastEpoch(other) : atEnd.epoch >= lastEpoch(other);
 }
 
+export function isSameLog(log: LogReport, other: LogReport): boolean {
+  if (log.endOffset < 0 || log.endOffset !== other.endOffset) return false;
+  // A log whose records are all deleted has only the epoch of its checkpoint file.
+  const hasRecords = ({ endOffset, epochs }: LogReport): boolean => (epochs[0]?.startOffset ?? endOffset) < endOffset;
+  return lastEpoch(log) === lastEpoch(other) || (!hasRecords(log) && !hasRecords(other));
+}
+
 /** Also compares logs that have diverged. */
 export function isNewerLog(log: LogReport, other: LogReport): boolean {
   if (log.endOffset < 0 || other.endOffset < 0) return false;

@@ -30,8 +30,8 @@ interface NewBounds {
 
 const KEPT = {
   committed: {
-    warning: "the leader lacks committed records: they are set aside",
-    problem: "it has committed records that the leader lacks: save or delete it",
+    warning: "the leader lacks committed records, or some that may be: they are set aside",
+    problem: "it has records that the leader lacks, and that may have been committed: save or delete it",
   },
   damaged: {
     warning: "the damaged part of a replica is set aside, and fetched again from the leader",

@@ -2,7 +2,7 @@ import { probe } from "../../core/base/probes.ts";
 import { DataDirectoryError, DiskFault } from "../../core/model/errors.ts";
 import type { Disk } from "../../io/disk.ts";
 import { headerAt } from "../log/batch_header.ts";
-import { CRASH_NOTE_FILE, JOURNAL_DIRECTORY } from "../log/directory_names.ts";
+import { CRASH_NOTE_FILE, JOURNAL_DIRECTORY, WITNESS_NOTE_FILE } from "../log/directory_names.ts";
 import { SHARED_SYNC_MIN } from "../segment/syncer.ts";
 import { keepJournal, noteLogEnds } from "./damaged_journal.ts";
 import type { Entry } from "./journal_format.ts";
@@ -54,6 +54,7 @@ export function replayJournal(
   const reason = files.find(({ damage }) => damage !== null)?.damage ?? replay.misfit;
   // The note would let the broker claim that it has every record that it acknowledged.
   if (reason !== null || files.some(({ isTorn }) => isTorn)) disk.remove(`${dir}/${CRASH_NOTE_FILE}`);
+  if (reason !== null) disk.remove(`${dir}/${WITNESS_NOTE_FILE}`);
   if (reason !== null) noteLogEnds(disk, dir, files, replay.report.ends, replay.accounted);
   const damage = reason === null ? {} : { damage: { reason, keptAs: keepJournal(disk, dir) } };
   for (const { path } of files) dropReceipts(disk, path);

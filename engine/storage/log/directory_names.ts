@@ -117,6 +117,9 @@ function hexOf(id: Uuid): string {
 /** See cluster/store/crash_notes.ts. Kafka ignores a file of this name. */
 export const CRASH_NOTE_FILE = "millrace.epoch";
 
+/** See cluster/store/witness_notes.ts. Kafka ignores a file of this name. */
+export const WITNESS_NOTE_FILE = "millrace.fsynced";
+
 /** Begins the names of a key index's files in a partition's directory: see embed/database/keys/index_files.ts. */
 export const KEY_INDEX_FILE = "millrace.keys";
 

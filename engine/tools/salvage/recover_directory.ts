@@ -5,7 +5,12 @@ import { LogDirectory } from "../../storage/directory/log_directory.ts";
 import { writeDamageNote } from "../../storage/log/damage_note.ts";
 import { StoredVerdicts } from "../../storage/directory/stored_verdicts.ts";
 import type { Depth } from "../../storage/directory/stored_verdicts.ts";
-import { CRASH_NOTE_FILE, partitionDirectoryName, suffixedDirectoryName } from "../../storage/log/directory_names.ts";
+import {
+  CRASH_NOTE_FILE,
+  WITNESS_NOTE_FILE,
+  partitionDirectoryName,
+  suffixedDirectoryName,
+} from "../../storage/log/directory_names.ts";
 import { finishReplacements } from "../../storage/log/recovery_files.ts";
 import type { LogDamaged } from "../../storage/log/verdict.ts";
 import { ANY_NODE, inspectDirectory } from "../../storage/directory/directory_state.ts";
@@ -76,9 +81,9 @@ export function recoverDirectory(recovery: DirectoryRecovery): void {
       if (found === null) continue;
       const log = verdicts.logOf(topic, partition)!;
       if (mayChange) {
-        // Without this note and the clean shutdown marker, a broker does not claim to have lost nothing.
+        // Without these notes and the clean shutdown marker, a broker does not claim to have lost nothing.
         isUnchanged = false;
-        disk.remove(`${dir}/${CRASH_NOTE_FILE}`);
+        for (const name of [CRASH_NOTE_FILE, WITNESS_NOTE_FILE]) disk.remove(`${dir}/${name}`);
       } else {
         directory.verdicts.note(found, log.evidence.isOrdered, wasClean && !hasPeers({ topic, partition }));
       }

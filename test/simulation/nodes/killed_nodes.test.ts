@@ -1,7 +1,7 @@
 /** A killed node that has lost nothing stays an eligible leader; one that may have lost records does not. */
 import { expect, test } from "bun:test";
 import { RecoveryState } from "../../../engine/cluster/controller/partition_change.ts";
-import { CRASH_NOTE_FILE, LOCK_FILE } from "../../../engine/storage/log/directory_names.ts";
+import { CRASH_NOTE_FILE, LOCK_FILE, WITNESS_NOTE_FILE } from "../../../engine/storage/log/directory_names.ts";
 import { Chance } from "../../support/chance.ts";
 import { DATA_DIR } from "../../support/log_harness.ts";
 import { IdempotentProducer, TOPIC } from "../actors/actors.ts";
@@ -14,6 +14,11 @@ const SEGMENT = `${DIR}/00000000000000000000.log`;
 const RECORDS = 3;
 /** Long enough for the high watermark checkpoint, and for every session to expire. */
 const LONG_MS = 10_000;
+
+function reboot(node: WholeNode): void {
+  node.powerOff(new Chance(1));
+  node.powerOn();
+}
 
 /** Three nodes with records in TOPIC and a topic of one replica, all killed in one instant. */
 function allKilled(properties: Readonly<Record<string, string>> = {}) {
@@ -83,12 +88,13 @@ test("the only replica of a partition leads again without an unclean election", 
 const LOSSES: readonly [what: string, lose: (node: WholeNode) => void, properties?: Record<string, string>][] = [
   ["ran with flush.mode=os", () => {}, { "flush.mode": "os" }],
   [
-    "were rebooted, or restored from a snapshot",
+    "were rebooted, one of them from a backup",
     (node) => {
-      node.powerOff(new Chance(1));
-      node.powerOn();
+      reboot(node);
+      if (node.id === 1) node.disk.remove(`${DATA_DIR}/${WITNESS_NOTE_FILE}`);
     },
   ],
+  ["ran with flush.mode=os, and were rebooted", reboot, { "flush.mode": "os" }],
   [
     "have a flipped bit in the last batch",
     ({ disk }) => {

@@ -26,6 +26,7 @@ export interface PlanContext {
   readonly validatesOnly?: boolean;
   /** Absent on a single node. */
   readonly logsOf?: LogsOf;
+  readonly hasReported?: (brokerId: number) => boolean;
   readonly isVoter?: ((nodeId: number) => boolean) | undefined;
   readonly isSick?: (brokerId: number) => boolean;
 }

@@ -4,7 +4,7 @@
  * Versions 0-4, flexible always; log directories from 2 (KIP-858), the epoch before from 3
  * (KIP-966), features from level 0 from 4. Controller listeners only.
  *
- * `endedEpoch` and `forgottenEpoch` are Millrace's (cluster/controller/registration.ts).
+ * `endedEpoch`, `forgottenEpoch` and `fsyncedEpoch` are Millrace's (cluster/controller/registration.ts).
  */
 import { OWN_TAGS_FROM } from "../own_tags.ts";
 import {
@@ -39,6 +39,7 @@ export const brokerRegistrationRequest = message({
     previousBrokerEpoch: int64({ versions: "3+", default: -1, ignorable: true }),
     endedEpoch: int64({ default: -1, tag: OWN_TAGS_FROM }),
     forgottenEpoch: int32({ default: -1, tag: OWN_TAGS_FROM + 1 }),
+    fsyncedEpoch: int64({ default: -1, tag: OWN_TAGS_FROM + 2 }),
   }),
 });
 

@@ -26,6 +26,7 @@ import { DESCRIBE_TOPIC } from "../../security/needs.ts";
 import { compareText, sortSteps } from "../../../core/base/sort_steps.ts";
 import { placeOf, topicNamesInOrder } from "../topic_order.ts";
 import { finishInTurns } from "../turns.ts";
+import { lastKnownReplicas } from "../../../cluster/metadata/last_known.ts";
 
 type Request = ValueOf<typeof describeTopicPartitionsRequest>;
 type Response = AnswerOf<typeof describeTopicPartitionsResponse>;
@@ -84,7 +85,7 @@ function page(services: Services, topic: TopicImage, first: number, count: numbe
   const partitions = topic.partitions.slice(first, first + count).map((partition, index) => ({
     ...describePartition(services, first + index, partition),
     eligibleLeaderReplicas: partition.eligibleLeaderReplicas,
-    lastKnownElr: partition.lastKnownElr,
+    lastKnownElr: lastKnownReplicas(partition),
   }));
   return {
     errorCode: ErrorCode.NONE,

@@ -64,8 +64,8 @@ describe("a broker", () => {
   test("that comes back without what it had is no eligible leader any more; a clean one is", () => {
     const partitions = [partition([1, 2, 3], { isr: [2], leader: 2, eligibleLeaderReplicas: [1] })];
     const view = clusterView({ brokers: BROKERS, partitions, configs: MIN_ISR_2 });
-    expect(partitionsAfter(view, replaceIncarnation(view, 1, true))[0]!.eligibleLeaderReplicas).toEqual([1]);
-    expect(partitionsAfter(view, replaceIncarnation(view, 1, false))[0]!.eligibleLeaderReplicas).toEqual([]);
+    expect(partitionsAfter(view, replaceIncarnation(view, 1, "clean"))[0]!.eligibleLeaderReplicas).toEqual([1]);
+    expect(partitionsAfter(view, replaceIncarnation(view, 1, "unclean"))[0]!.eligibleLeaderReplicas).toEqual([]);
   });
 
   test("that goes for good is in no set", () => {

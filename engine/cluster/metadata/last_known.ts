@@ -1,0 +1,59 @@
+/**
+ * A partition's `lastKnownElr`. Kafka and earlier releases keep only the last leader there, and ignore a longer list.
+ *
+ *   leader               without a leader: the last one
+ *   leader, witness...   the same, with witnesses; -1 if the last leader is not known
+ *   -2, replica...       after an election by witnesses: the replicas that had no part in it
+ */
+import type { PartitionImage } from "./image.ts";
+
+export interface LastKnown {
+  /** -1: not known. */
+  readonly leader: number;
+  /**
+   * Replicas that had all committed records when the partition lost its leader, and have since restarted uncleanly with
+   * logs that they had fsynced. Any one of them could be a restored snapshot.
+   */
+  readonly witnesses: readonly number[];
+  /** Until it is in the ISR again, such a replica may have committed records that the witnesses lacked. */
+  readonly absent: readonly number[];
+}
+
+export const NOTHING_KNOWN: LastKnown = { leader: -1, witnesses: [], absent: [] };
+
+const AFTER_ELECTION = -2;
+
+export function parseLastKnown(list: readonly number[]): LastKnown {
+  if (list.length === 0) return NOTHING_KNOWN;
+  const [head, rest] = [list[0]!, list.slice(1)];
+  return head === AFTER_ELECTION ? { ...NOTHING_KNOWN, absent: rest } : { leader: head, witnesses: rest, absent: [] };
+}
+
+export function formatLastKnown({ absent, leader, witnesses }: LastKnown): readonly number[] {
+  if (absent.length > 0) return [AFTER_ELECTION, ...absent];
+  return leader < 0 && witnesses.length === 0 ? [] : [leader, ...witnesses];
+}
+
+/** For replicas that have lost their logs. */
+export function withoutReplicas(list: readonly number[], isLost: (brokerId: number) => boolean): readonly number[] {
+  if (!list.some(isLost)) return list;
+  const { absent, leader, witnesses } = parseLastKnown(list);
+  return formatLastKnown({
+    leader: isLost(leader) ? -1 : leader,
+    witnesses: witnesses.filter((id) => !isLost(id)),
+    absent: absent.filter((id) => !isLost(id)),
+  });
+}
+
+/** The last leader and the witnesses, as clients are told. */
+export function lastKnownReplicas({ lastKnownElr }: Pick<PartitionImage, "lastKnownElr">): number[] {
+  const { leader, witnesses } = parseLastKnown(lastKnownElr);
+  return [...new Set(leader < 0 ? witnesses : [leader, ...witnesses])];
+}
+
+/** Whether the replica is in the ISR, an eligible leader, or a witness. */
+export function countsOn(partition: PartitionImage, brokerId: number): boolean {
+  const { eligibleLeaderReplicas, isr, lastKnownElr, leader } = partition;
+  if (isr.includes(brokerId) || eligibleLeaderReplicas.includes(brokerId)) return true;
+  return leader < 0 && parseLastKnown(lastKnownElr).witnesses.includes(brokerId);
+}
