@@ -112,10 +112,11 @@ zookeeper:
 serviceAccount:
   annotations: {}
 
+# The brokers size themselves for the memory limit, or else for the memory request. Without either, a pod requests
+# 512Mi for each of its brokers.
 resources:
   requests:
     cpu: 100m
-    memory: 256Mi
 # On OpenShift, set runAsUser and fsGroup to null.
 podSecurityContext:
   runAsNonRoot: true

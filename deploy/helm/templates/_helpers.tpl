@@ -132,6 +132,13 @@ protocol: {{ include "millrace.protocol" . | quote }}
 {{- end -}}
 {{- end }}
 
+{{/* `mebibytes` is the default request. Beside a limit it is small, because it must not exceed that. */}}
+{{- define "millrace.resources" -}}
+{{- $resources := deepCopy (.root.Values.resources | default dict) -}}
+{{- $memory := printf "%dMi" (ternary 256 (int .mebibytes) (not (empty ($resources.limits).memory))) -}}
+{{ toJson (merge $resources (dict "requests" (dict "memory" $memory))) }}
+{{- end }}
+
 {{- define "millrace.container" -}}
 image: {{ required "set image.repository to the repository to which you have pushed the image" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}

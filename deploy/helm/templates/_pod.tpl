@@ -44,7 +44,7 @@ initContainers:
     env:
       - { name: LABEL, value: {{ .Values.racks.nodeLabel | quote }} }
       - { name: NODE_NAME, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }
-    resources: {{ toJson .Values.resources }}
+    resources: {{ include "millrace.resources" (dict "root" . "mebibytes" 256) }}
     volumeMounts:
       - { name: run, mountPath: /run/millrace }
       - { name: api, mountPath: /etc/millrace/api, readOnly: true }
@@ -66,6 +66,9 @@ containers:
       - { name: NODES_DOMAIN, value: {{ include "millrace.nodesDomain" . }} }
       - { name: CONTROLLERS, value: {{ include "millrace.controllers" . | quote }} }
       - { name: CLUSTER_ID, value: {{ include "millrace.clusterId" . | quote }} }
+      {{- if not ((.Values.resources).limits).memory }}
+      - { name: MILLRACE_MEMORY_BYTES, valueFrom: { resourceFieldRef: { resource: requests.memory } } }
+      {{- end }}
       {{- with .Values.external }}
       {{- if .tlsSecretName }}
       - { name: HAS_EXTERNAL_TLS, value: "true" }
@@ -118,7 +121,7 @@ containers:
       periodSeconds: 2
       timeoutSeconds: 3
       failureThreshold: 1
-    resources: {{ toJson .Values.resources }}
+    resources: {{ include "millrace.resources" (dict "root" . "mebibytes" (mul 512 (include "millrace.brokersPerPod" .))) }}
     volumeMounts:
       {{- include "millrace.credentialsMounts" . | nindent 6 }}
       - { name: data, mountPath: /var/lib/millrace }

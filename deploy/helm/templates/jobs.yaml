@@ -40,7 +40,7 @@ spec:
             - { name: IS_INSTALL, value: {{ $.Release.IsInstall | quote }} }
             - { name: IS_HELD, value: {{ $isHeld | quote }} }
             - { name: HAS_GROWN, value: {{ $hasGrown | quote }} }
-          resources: {{ toJson $.Values.resources }}
+          resources: {{ include "millrace.resources" (dict "root" $ "mebibytes" 256) }}
           volumeMounts: {{- include "millrace.credentialsMounts" $ | nindent 12 }}
       volumes: {{- include "millrace.credentialsVolumes" $ | nindent 8 }}
 {{- end }}

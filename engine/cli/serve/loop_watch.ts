@@ -3,6 +3,7 @@ import type * as Os from "node:os";
 import type { Lifetime } from "../../io/async/lifetime.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
+import { machineProcessors } from "../../io/machine_share.ts";
 
 const SAMPLE_MS = 10_000;
 /** A minute, so that a burst or the JIT's warm-up does not count. */
@@ -22,7 +23,7 @@ export interface CpuMeter {
 }
 
 const SYSTEM_METER: CpuMeter = {
-  cores: navigator.hardwareConcurrency,
+  cores: machineProcessors(),
   loopMs: () => millisecondsOf(process.threadCpuUsage()),
   processMs: () => millisecondsOf(process.cpuUsage()),
   idleMs: () => (require("node:os") as typeof Os).cpus().reduce((sum, { times }) => sum + times.idle, 0),

@@ -51,7 +51,7 @@ export const serveCommand: Command = {
     brokers: {
       kind: "text",
       value: "N",
-      help: "run N brokers as one service, to use more cores; auto: one for every four CPUs",
+      help: "run N brokers as one service, to use more cores; auto: one for every four CPUs and 512 MiB",
     },
     flush: {
       kind: "text",

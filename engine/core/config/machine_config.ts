@@ -12,9 +12,17 @@ export const FIRST_SLOT = 1;
 /** With many small batches, a broker's loop is full at about three busy cores. */
 const CPUS_PER_BROKER = 4;
 
-/** What `auto` stands for on a machine without data. */
-export function autoBrokerCount(processors: number): number {
-  return Math.max(1, Math.min(BROKERS_MAX, Math.floor(processors / CPUS_PER_BROKER)));
+const MIB = 1024 * 1024;
+/** A broker's process takes this much before any load, and with TLS the second amount. */
+export const PROCESS_BYTES_MIN = 100 * MIB;
+const PROCESS_BYTES_MAX = 256 * MIB;
+const AUTO_BUDGET_BYTES_MIN = 128 * MIB;
+
+/** What `auto` stands for on a machine without data. `budgetBytes` is memory.budget.bytes. */
+export function autoBrokerCount(processors: number, memoryBytes: number, budgetBytes = -1): number {
+  // The runtime frees memory late, so a budget counts twice.
+  const brokerBytes = PROCESS_BYTES_MAX + 2 * Math.max(budgetBytes, AUTO_BUDGET_BYTES_MIN);
+  return Math.max(1, Math.floor(Math.min(BROKERS_MAX, processors / CPUS_PER_BROKER, memoryBytes / brokerBytes)));
 }
 
 export function checkBrokerCount(value: ConfigValue): string | null {
@@ -27,7 +35,7 @@ export const MACHINE_CONFIGS = [
     "machine.brokers",
     "string",
     "1",
-    "Millrace only: how many brokers `millrace serve` runs on this machine; auto is one for every four CPUs.",
+    "Millrace only: how many brokers `millrace serve` runs here; auto is one for every four CPUs and 512 MiB.",
     { check: checkBrokerCount },
   ),
   define(

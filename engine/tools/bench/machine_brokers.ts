@@ -1,7 +1,7 @@
 /** `bench compare --brokers`: each node of Millrace that is started runs several brokers. */
 import { autoBrokerCount, checkBrokerCount } from "../../core/config/machine_config.ts";
 import { UsageError } from "../../core/model/errors.ts";
-import { processorShare } from "../../io/machine_share.ts";
+import { memoryShare, processorShare } from "../../io/machine_share.ts";
 import type { Flag, Flags } from "../shell/command.ts";
 import type { LoadPlan } from "./plan.ts";
 import type { ProcessHost } from "./process_host.ts";
@@ -19,7 +19,7 @@ export function brokerCountOf(flags: Flags, names: readonly string[], plan: Load
   const problem = checkBrokerCount(text);
   if (problem !== null) throw new UsageError(`--brokers ${text}: ${problem}`);
   if (!names.includes("millrace")) throw new UsageError("--brokers applies only to the side millrace");
-  const count = text === "auto" ? autoBrokerCount(processorShare()) : Number(text);
+  const count = text === "auto" ? autoBrokerCount(processorShare(), memoryShare()) : Number(text);
   if (plan.topics * plan.partitions >= count) return count;
   throw new UsageError(`a broker without a partition would be idle: give --partitions ${count} or more`);
 }

@@ -1,4 +1,5 @@
-import { readFileSync } from "node:fs";
+import { cgroupProcessorLimit } from "../../io/cgroup_limits.ts";
+import { readSystemFile } from "../../io/machine_share.ts";
 
 /** Conditions that affect results between machines with the same CPU name. A field is null if it is unknown. */
 export interface MachineConditions {
@@ -18,14 +19,15 @@ export interface MachineConditions {
 }
 
 /** `read` returns the contents of a system file, or "" if it is missing. */
-export function machineConditions(read: (path: string) => string = readText): MachineConditions {
+export function machineConditions(read: (path: string) => string = readSystemFile): MachineConditions {
   const processor = read("/proc/cpuinfo").split("\n\n")[0]!;
   const memory = read("/proc/meminfo");
   const congestionControl = read("/proc/sys/net/ipv4/tcp_congestion_control").trim();
   const [load = ""] = read("/proc/loadavg").split(" ");
+  const processorLimit = cgroupProcessorLimit(read);
   return {
     processorModel: modelOf(processor),
-    processorLimit: limitOf(read("/sys/fs/cgroup/cpu.max")),
+    processorLimit: processorLimit === Infinity ? null : processorLimit,
     isVirtual: fieldOf(processor, "flags")?.split(" ").includes("hypervisor") ?? null,
     congestionControl: congestionControl === "" ? null : congestionControl,
     pageCacheBytes: bytesOf(memory, "Cached"),
@@ -42,12 +44,6 @@ function modelOf(processor: string): string | null {
   return `family ${family}, model ${model}${mhz > 0 ? `, ${(mhz / 1000).toFixed(1)} GHz` : ""}`;
 }
 
-/** Parses cpu.max: a quota and a period in microseconds, or "max 100000" for no limit. */
-function limitOf(text: string): number | null {
-  const [quota, period] = text.split(" ").map(Number);
-  return quota! > 0 && period! > 0 ? quota! / period! : null;
-}
-
 function fieldOf(text: string, name: string): string | null {
   return new RegExp(`^${name}\\s*:\\s*(.+)$`, "m").exec(text)?.[1] ?? null;
 }
@@ -55,12 +51,4 @@ function fieldOf(text: string, name: string): string | null {
 function bytesOf(memory: string, name: string): number | null {
   const kib = fieldOf(memory, name);
   return kib === null ? null : Number.parseInt(kib, 10) * 1024;
-}
-
-function readText(path: string): string {
-  try {
-    return readFileSync(path, "latin1");
-  } catch {
-    return "";
-  }
 }

@@ -7,6 +7,7 @@ import { brokerCount, planMachine } from "../../../engine/cli/serve/machine/mach
 import { mergeMetrics } from "../../../engine/cli/serve/machine/merge_metrics.ts";
 import { WHOLE_MACHINE } from "../../../engine/cli/serve/node_start.ts";
 import { parseBrokerConfig } from "../../../engine/core/config/broker_config.ts";
+import { autoBrokerCount } from "../../../engine/core/config/machine_config.ts";
 import { Lifetime } from "../../../engine/io/async/lifetime.ts";
 import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
 import { Exposition } from "../../../engine/server/metrics/exposition.ts";
@@ -14,9 +15,18 @@ import { Flags } from "../../../engine/tools/shell/command.ts";
 import { ensureFormatted } from "../../../engine/tools/shell/node_directory.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
 
-test("auto is one broker for every four CPUs, and never fewer than the directory has", () => {
-  expect([1, 7, 8, 18, 1_024].map((cpus) => brokerCount("auto", cpus, 1))).toEqual([1, 1, 2, 4, 64]);
-  expect([brokerCount("auto", 2, 3), brokerCount("2", 64, 3)]).toEqual([3, 2]);
+const MIB = 1024 * 1024;
+
+test("auto is one broker for every four CPUs and 512 MiB, and never fewer than the directory has", () => {
+  expect([1, 7, 8, 18, 1_024].map((cpus) => autoBrokerCount(cpus, Infinity))).toEqual([1, 1, 2, 4, 64]);
+  expect([100, 1_023, 2_048].map((mib) => autoBrokerCount(48, mib * MIB))).toEqual([1, 1, 4]);
+  expect(autoBrokerCount(48, 5_000 * MIB, 1_024 * MIB)).toBe(2);
+  expect([brokerCount("auto", 1, 3, Infinity), brokerCount("2", 16, 3, Infinity)]).toEqual([3, 2]);
+});
+
+test("a higher count is refused if its processes alone would exceed the memory limit", () => {
+  expect([brokerCount("5", 1, 1, 512 * MIB), brokerCount("6", 1, 6, 512 * MIB)]).toEqual([5, 6]);
+  expect(() => brokerCount("6", 1, 1, 512 * MIB)).toThrow("6 brokers need at least 600");
 });
 
 test("merged scrapes have each metric once, and leave label values alone", () => {

@@ -1,12 +1,13 @@
 /** Decides from the flags and the data directory which brokers a machine runs. */
 import type { BrokerConfig } from "../../../core/config/broker_config.ts";
-import { FIRST_SLOT, autoBrokerCount } from "../../../core/config/machine_config.ts";
+import { FIRST_SLOT, PROCESS_BYTES_MIN, autoBrokerCount } from "../../../core/config/machine_config.ts";
 import { clusterRole } from "../../../core/config/member_config.ts";
 import { UsageError } from "../../../core/model/errors.ts";
-import { processorShare } from "../../../io/machine_share.ts";
+import { memoryLimit, memoryShare, processorShare } from "../../../io/machine_share.ts";
 import { slotDirectory } from "../../../storage/directory/machine_directory.ts";
 import type { Flags } from "../../../tools/shell/command.ts";
 import { directoriesOf, metaOf } from "../../../tools/shell/node_directory.ts";
+import { bytesText } from "../../../tools/shell/units.ts";
 import { WHOLE_MACHINE } from "../node_start.ts";
 import { MachineFiles } from "./machine_files.ts";
 
@@ -22,10 +23,13 @@ export interface MachinePlan {
   readonly files: MachineFiles;
 }
 
-/** `auto` never lowers the count, so that a smaller CPU limit does not move data. */
-export function brokerCount(wanted: string, processors: number, lastSlot: number): number {
-  if (wanted !== "auto") return Number(wanted);
-  return Math.max(lastSlot, autoBrokerCount(processors));
+/** `auto` never lowers the count, so that a smaller limit does not move data. Throws UsageError. */
+export function brokerCount(wanted: string, autoCount: number, lastSlot: number, limitBytes: number): number {
+  if (wanted === "auto") return Math.max(lastSlot, autoCount);
+  const count = Number(wanted);
+  if (count <= lastSlot || count * PROCESS_BYTES_MIN <= limitBytes) return count;
+  const need = `${count} brokers need at least ${bytesText(count * PROCESS_BYTES_MIN)} of memory`;
+  throw new UsageError(`${need}, and the limit is ${bytesText(limitBytes)}: run fewer, or raise the limit`);
 }
 
 /** Returns null for a single broker, which needs no supervisor. Throws UsageError and DataDirectoryError. */
@@ -39,7 +43,8 @@ export function planMachine(flags: Flags, config: BrokerConfig): MachinePlan | n
     throw new UsageError(`${dirs[0]} has the data of ${existing.length + 1} brokers: ${advice}`);
   }
   if (config.text("machine.brokers") !== "1" || existing.length > 0) checkSettings(flags, config);
-  const count = brokerCount(config.text("machine.brokers")!, processorShare(), lastSlot);
+  const autoCount = autoBrokerCount(processorShare(), memoryShare(), config.number("memory.budget.bytes"));
+  const count = brokerCount(config.text("machine.brokers")!, autoCount, lastSlot, memoryLimit());
   if (count === 1 && existing.length === 0) return null;
   files.refuseFaults(existing);
   const wanted = Array.from({ length: count }, (_, index) => FIRST_SLOT + index);

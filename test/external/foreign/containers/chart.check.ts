@@ -66,6 +66,17 @@ describe.skipIf(WHY_NOT !== null)("the Helm chart", () => {
     expect(five).toMatchObject({ spec: { ...(three as { spec: object }).spec, replicas: 5 } });
   });
 
+  test("a pod sizes itself for its memory request, unless it has a limit", async () => {
+    const memoryOf = async (...values: string[]) => {
+      const text = JSON.stringify((await render(...values))["StatefulSet log-millrace"]);
+      return [/"requests":\{[^}]*"memory":"(\w+)"/.exec(text)?.[1], text.includes("MILLRACE_MEMORY_BYTES")];
+    };
+    expect(await memoryOf()).toEqual(["512Mi", true]);
+    expect(await memoryOf("brokersPerPod=3")).toEqual(["1536Mi", true]);
+    expect(await memoryOf('resources.requests.memory="4Gi"')).toEqual(["4Gi", true]);
+    expect(await memoryOf('resources.limits.memory="300Mi"')).toEqual(["256Mi", false]);
+  });
+
   test("further brokers get their ports, and replace the pods", async () => {
     const external = 'external={"type":"NodePort","allowAnonymous":true}';
     const [one, two] = [await render(external), await render(external, "brokersPerPod=2")];

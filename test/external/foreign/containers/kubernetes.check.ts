@@ -22,7 +22,10 @@ const [repository, tag] = IMAGE.split(":");
 const AS_ADMIN = ["--command-config", "/run/millrace/client.properties"];
 /** kube-proxy updates a service a moment after its pods have changed, and a command connects only once. */
 const AT_FIRST_POD = ["--bootstrap-server", "millrace-0.millrace-nodes.default.svc.cluster.local:9092"];
-const BASE = { image: { repository, tag, pullPolicy: "Never" }, resources: { requests: { cpu: "10m" } } };
+const BASE = {
+  image: { repository, tag, pullPolicy: "Never" },
+  resources: { requests: { cpu: "10m", memory: "256Mi" } },
+};
 
 let cluster: Kubernetes;
 let load: SteadyLoad;
