@@ -1,0 +1,35 @@
+import { expect, test } from "bun:test";
+import { confirmedWitness } from "../../../../engine/cluster/controller/witnesses.ts";
+import { lastKnownReplicas, parseLastKnown, withoutReplicas } from "../../../../engine/cluster/metadata/last_known.ts";
+import type { LogReport } from "../../../../engine/core/model/log_report.ts";
+
+/** `starts` has the start offset of each epoch. */
+function log(endOffset: number, starts: Record<number, number>, more: Partial<LogReport> = {}) {
+  const epochs = Object.entries(starts).map(([epoch, startOffset]) => ({ epoch: Number(epoch), startOffset }));
+  return { endOffset, epochs, isLost: false, damagedEnd: -1, ...more } as LogReport;
+}
+
+test.each([
+  ["equal logs", log(5, { 1: 0 }), log(5, { 1: 0 }), 1],
+  ["a longer log", log(5, { 1: 0 }), log(9, { 1: 0, 2: 5 }), 2],
+  ["empty logs", log(0, {}), log(0, {}), 1],
+  ["logs whose records are all deleted", log(5, { 1: 5 }), log(5, { 2: 5 }), 1],
+  ["logs that have diverged", log(9, { 1: 0 }), log(7, { 1: 0, 2: 5 }), null],
+  ["logs that have diverged, of one length", log(7, { 1: 0 }), log(7, { 1: 0, 2: 5 }), null],
+  ["a damaged log", log(5, { 1: 0 }), log(5, { 1: 0 }, { damagedEnd: 9 }), null],
+  ["a lost log", log(5, { 1: 0 }), log(0, {}, { isLost: true }), null],
+  ["a log that is not open", log(5, { 1: 0 }), log(-1, {}), null],
+])("two witnesses with %s", (_, first, second, expected) => {
+  const reports = new Map([first, second].map((each, at) => [at + 1, each]));
+  expect(confirmedWitness([1, 2], { reports, isIncomplete: false }, Number)).toBe(expected);
+  expect(confirmedWitness([1, 2], { reports, isIncomplete: true }, Number)).toBeNull();
+  expect(confirmedWitness([1], { reports, isIncomplete: false }, Number)).toBeNull();
+});
+
+test("no witness takes the place of a last leader that has lost its log, and clients see only broker IDs", () => {
+  const lastKnownElr = withoutReplicas([3, 1, 2], (id) => id === 3);
+  expect(parseLastKnown(lastKnownElr)).toEqual({ leader: -1, witnesses: [1, 2], absent: [] });
+  expect(withoutReplicas([3], (id) => id === 3)).toEqual([]);
+  const told = [lastKnownElr, [1, 2, 1], [-2, 3]].map((list) => lastKnownReplicas({ lastKnownElr: list }));
+  expect(told).toEqual([[1, 2], [1, 2], []]);
+});
