@@ -1,21 +1,13 @@
 /** An embedded database frees a file system that is full to the last block. */
 import { expect, test } from "bun:test";
-import { cpSync, rmSync, statfsSync, writeFileSync } from "node:fs";
+import { cpSync, rmSync, statfsSync } from "node:fs";
 import { join } from "node:path";
 import { openDatabase } from "../../../engine/embed/index.ts";
 import { LoopFileSystem, whyNoLoopDevices } from "../../support/programs/block_device.ts";
+import { fillCompletely } from "../../support/programs/full_disk.ts";
 import { problemsIn } from "../../support/programs/millrace.ts";
-import { mustRun, run } from "../../support/programs/process.ts";
 
 const VALUE = new Uint8Array(1_000_000).fill(7);
-
-async function fill(mountPoint: string): Promise<void> {
-  for (const size of ["1M", "1k"]) {
-    await run(["dd", "if=/dev/zero", `of=${mountPoint}/filler-${size}`, `bs=${size}`]);
-    await mustRun(["sync", "--file-system", mountPoint]);
-  }
-  expect(() => writeFileSync(join(mountPoint, "more"), VALUE.subarray(0, 8_192))).toThrow("ENOSPC");
-}
 
 test.skipIf(whyNoLoopDevices() !== null).each(["open", "closed", "killed"])("while it is %s", async (state) => {
   const fileSystem = LoopFileSystem.make("220M");
@@ -31,7 +23,7 @@ test.skipIf(whyNoLoopDevices() !== null).each(["open", "closed", "killed"])("whi
     if (state === "killed") cpSync(first, copy, { recursive: true });
     if (state !== "open") await db.close();
     if (state === "killed") rmSync(first, { recursive: true });
-    await fill(fileSystem.mountPoint);
+    await fillCompletely(fileSystem.mountPoint);
     if (state !== "open") db = await openDatabase(dir);
     try {
       outbox = await db.topic("outbox", { values: "bytes" });

@@ -1,11 +1,12 @@
 /** A file system that fills up under a broker. */
 import { expect } from "bun:test";
-import { closeSync, openSync, statfsSync, unlinkSync, writeSync } from "node:fs";
+import { closeSync, openSync, statfsSync, unlinkSync, writeFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { checkErrors } from "../check_errors.ts";
 import { Load } from "./load.ts";
 import type { LoadOptions } from "./load.ts";
 import { Millrace } from "./millrace.ts";
+import { mustRun, run } from "./process.ts";
 import { until } from "./until.ts";
 
 function freeBytes(dir: string): number {
@@ -26,6 +27,18 @@ export function fillDisk(dir: string, bytes: number): string {
     closeSync(descriptor);
   }
   return filler;
+}
+
+/** Also takes the blocks that only root may use. Returns the files that do. */
+export async function fillCompletely(mountPoint: string): Promise<string[]> {
+  const sizes = ["1M", "1k"];
+  const fillerOf = (size: string) => `${mountPoint}/filler-${size}`;
+  for (const size of sizes) {
+    await run(["dd", "if=/dev/zero", `of=${fillerOf(size)}`, `bs=${size}`, "oflag=append", "conv=notrunc"]);
+    await mustRun(["sync", "--file-system", mountPoint]);
+  }
+  expect(() => writeFileSync(join(mountPoint, "more"), new Uint8Array(8_192))).toThrow("ENOSPC");
+  return sizes.map(fillerOf);
 }
 
 /** Asserts that produce is refused, that reading goes on, and that produce resumes once there is space. */
