@@ -213,7 +213,8 @@ function canLeadAfterOutage(
 ): (id: number) => boolean {
   const { canLead, hasReported = () => true } = rules;
   const isLeaderAwaited = isr.includes(lastLeader) && canLead(lastLeader) && !hasReported(lastLeader);
-  return (id) => !isLeaderAwaited && canLead(id) && hasReported(id);
+  const isIsrAwaited = isr.some(canLead);
+  return (id) => !isLeaderAwaited && canLead(id) && hasReported(id) && (isr.includes(id) || !isIsrAwaited);
 }
 
 /** The last leader is recorded only while the partition is leaderless. */

@@ -1,7 +1,10 @@
 import { expect, test } from "bun:test";
+import { nextPartition } from "../../../../engine/cluster/controller/partition_change.ts";
+import type { PartitionRules } from "../../../../engine/cluster/controller/partition_change.ts";
 import { confirmedWitness } from "../../../../engine/cluster/controller/witnesses.ts";
 import { lastKnownReplicas, parseLastKnown, withoutReplicas } from "../../../../engine/cluster/metadata/last_known.ts";
 import type { LogReport } from "../../../../engine/core/model/log_report.ts";
+import { partition } from "../../../support/clusters.ts";
 
 /** `starts` has the start offset of each epoch. */
 function log(endOffset: number, starts: Record<number, number>, more: Partial<LogReport> = {}) {
@@ -32,4 +35,11 @@ test("no witness takes the place of a last leader that has lost its log, and cli
   expect(withoutReplicas([3], (id) => id === 3)).toEqual([]);
   const told = [lastKnownElr, [1, 2, 1], [-2, 3]].map((list) => lastKnownReplicas({ lastKnownElr: list }));
   expect(told).toEqual([[1, 2], [1, 2], []]);
+});
+
+test("no unclean election passes over an ISR member that the controller has yet to hear from", () => {
+  const before = partition([1, 2, 3], { isr: [3], leader: -1, lastKnownElr: [1, 1] });
+  const rules = { minIsr: 1, hasElr: true, election: "unclean", canLead: () => true } as unknown as PartitionRules;
+  expect(nextPartition(before, {}, { ...rules, hasReported: (id) => id !== 3 }).leader).toBe(-1);
+  expect(nextPartition(before, {}, rules)).toMatchObject({ leader: 3, lastKnownElr: [] });
 });
