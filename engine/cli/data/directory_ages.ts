@@ -8,6 +8,7 @@
  */
 import { open, readFile, rename } from "node:fs/promises";
 import { FILE_MODE } from "../../../native/file_modes.ts";
+import { shellWords } from "../../core/base/shell_words.ts";
 import { DiskFault } from "../../core/model/errors.ts";
 import { within } from "../../io/async/wait.ts";
 import type { Clock } from "../../io/clock.ts";
@@ -41,7 +42,7 @@ export function outdatedTexts(disk: Disk, brokers: readonly (readonly string[])[
     const time = new Date(witness.seen[id]!).toISOString();
     const finding = `${dir} is older than ${witness.dir}, which ran with it at ${time}, and may lack records`;
     const advice = "put its newest state back, or restore all of the machine from one backup";
-    const command = `millrace recover --accept-loss ${brokers[0]!.join(" ")}`;
+    const command = `millrace recover --accept-loss ${shellWords(brokers[0]!)}`;
     return `${finding}: ${advice}. To give those records up, run \`${command}\``;
   });
 }

@@ -120,11 +120,16 @@ export class NodeStatus implements Status {
   }
 
   metrics(withNames: boolean): Promise<readonly Uint8Array[]> | null {
+    return this.nodeMetrics()?.page(withNames) ?? null;
+  }
+
+  /** Null while the node is starting. */
+  nodeMetrics(): Metrics.NodeMetrics | null {
     const started = this.#started;
     if (started === null) return null;
     started.metrics ??= this.#metricsOf(started.node);
     started.metrics.addMore = (page) => started.part?.addMetrics(page);
-    return started.metrics.page(withNames);
+    return started.metrics;
   }
 
   #metricsOf({ broker, controller, member, nodeId }: Node): Metrics.NodeMetrics {

@@ -13,7 +13,7 @@ const PIECE_GROWTH = 8;
 /** The space that a line needs for its partition and value, in addition to the name and labels. */
 const NUMBERS_BYTES_MAX = 64;
 
-const [LINE_FEED, QUOTE, COMMA, ZERO] = [10, 34, 44, 48];
+const [LINE_FEED, QUOTE, COMMA, ZERO, BRACE, CLOSING_BRACE] = [10, 34, 44, 48, 123, 125];
 const NO_BYTES = new Uint8Array(0);
 const QUANTILES = [0.5, 0.9, 0.99, 1];
 const UTF8 = new TextEncoder();
@@ -22,15 +22,18 @@ const UTF8 = new TextEncoder();
 export class Exposition {
   /** False: the scrape must not name a topic or a group. */
   readonly withNames: boolean;
+  readonly #common: Labels;
   readonly #families: Family[] = [];
 
-  constructor(withNames = true) {
+  /** Every sample gets the `common` labels. */
+  constructor(withNames = true, common: Labels = {}) {
     this.withNames = withNames;
+    this.#common = common;
   }
 
   /** Declares a metric. Call it once per name, and add the samples to the result. */
   family(name: string, kind: MetricKind, help: string): Family {
-    const family = new Family(name, `# HELP ${name} ${help}\n# TYPE ${name} ${kind}\n`);
+    const family = new Family(name, `# HELP ${name} ${help}\n# TYPE ${name} ${kind}\n`, this.#common);
     this.#families.push(family);
     return family;
   }
@@ -50,11 +53,31 @@ export class Exposition {
     const small = Buffer.concat(all.filter((pieces) => pieces.length <= 2).flat());
     return [small, ...all.filter((pieces) => pieces.length > 2).flat()];
   }
+
+  /** For `joinScrapes`. Omits metrics that have no samples. */
+  scrape(): Scrape {
+    return this.#families.flatMap((family) => {
+      const [header, ...samples] = family.pieces();
+      return header === undefined ? [] : { name: family.name, header, samples: Buffer.concat(samples) };
+    });
+  }
+}
+
+/** The metrics of one process, which another can join with those of others without reading their text. */
+export type Scrape = readonly { readonly name: string; readonly header: Uint8Array; readonly samples: Uint8Array }[];
+
+/** The format allows each metric only one group of lines. */
+export function joinScrapes(scrapes: readonly Scrape[]): Uint8Array {
+  const groups = [...Map.groupBy(scrapes.flat(), ({ name }) => name).values()];
+  return Buffer.concat(groups.flatMap((group) => [group[0]!.header, ...group.map(({ samples }) => samples)]));
 }
 
 /** Writes samples as bytes, because 100,000 strings would create much garbage (bench/suites/metrics.ts). */
 export class Family {
-  readonly #name: Uint8Array;
+  readonly name: string;
+  readonly #common: Labels;
+  /** What begins a sample: the name, and the common labels without their closing brace. */
+  readonly #start: Uint8Array;
   /** The name, and what follows it up to the number of a partition. */
   readonly #partitionStart: Uint8Array;
   readonly #header: string;
@@ -62,9 +85,12 @@ export class Family {
   #piece: Uint8Array = NO_BYTES;
   #at = 0;
 
-  constructor(name: string, header: string) {
-    this.#name = UTF8.encode(name);
-    this.#partitionStart = UTF8.encode(`${name}{partition="`);
+  constructor(name: string, header: string, common: Labels) {
+    const opened = openLabels(common);
+    this.name = name;
+    this.#common = common;
+    this.#start = UTF8.encode(name + opened);
+    this.#partitionStart = UTF8.encode(`${name}${opened === "" ? "{" : `${opened},`}partition="`);
     this.#header = header;
   }
 
@@ -79,8 +105,11 @@ export class Family {
   /** For many values with the same labels, which `encodeLabels` made. */
   addLabelled(value: number, labels: Uint8Array): void {
     this.#reserve(labels);
-    this.#put(this.#name);
+    this.#put(this.#start);
+    const hasCommon = this.#start.length > this.name.length;
+    if (hasCommon && labels[0] !== BRACE) this.#piece[this.#at++] = CLOSING_BRACE;
     this.#put(labels);
+    if (hasCommon && labels[0] === BRACE) this.#piece[this.#at - labels.length] = COMMA;
     this.#putNumber(value, LINE_FEED);
   }
 
@@ -99,12 +128,19 @@ export class Family {
     for (const quantile of QUANTILES) {
       this.add(times.quantileMs(quantile, nowMs) / 1000, { ...labels, quantile });
     }
-    this.addLabelled(times.sumMs / 1000, encodeLabels(labels, "_sum"));
-    this.addLabelled(times.count, encodeLabels(labels, "_count"));
+    this.#addSuffixed("_sum", times.sumMs / 1000, labels);
+    this.#addSuffixed("_count", times.count, labels);
+  }
+
+  #addSuffixed(suffix: string, value: number, labels: Labels): void {
+    const start = UTF8.encode(this.name + suffix + labelText({ ...this.#common, ...labels }));
+    this.#reserve(start);
+    this.#put(start);
+    this.#putNumber(value, LINE_FEED);
   }
 
   #reserve(labels: Uint8Array): void {
-    const needed = this.#name.length + labels.length + NUMBERS_BYTES_MAX;
+    const needed = this.#start.length + labels.length + NUMBERS_BYTES_MAX;
     if (this.#at + needed <= this.#piece.length) return;
     this.#full.push(this.#at === 0 ? UTF8.encode(this.#header) : this.#piece.subarray(0, this.#at));
     const grown = Math.min(this.#piece.length * PIECE_GROWTH, PIECE_BYTES_MAX);
@@ -134,10 +170,19 @@ export class Family {
 }
 
 /** Encodes the text between a metric's name and its value. */
-export function encodeLabels(labels: Labels, suffix = ""): Uint8Array {
+export function encodeLabels(labels: Labels): Uint8Array {
+  return UTF8.encode(labelText(labels));
+}
+
+function labelText(labels: Labels): string {
+  const opened = openLabels(labels);
+  return opened === "" ? " " : `${opened}} `;
+}
+
+function openLabels(labels: Labels): string {
   let text = "";
   for (const name in labels) text += `${text === "" ? "{" : ","}${name}="${escaped(labels[name]!)}"`;
-  return UTF8.encode(`${suffix}${text}${text === "" ? " " : "} "}`);
+  return text;
 }
 
 function escaped(value: string | number): string | number {

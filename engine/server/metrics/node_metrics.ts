@@ -4,6 +4,7 @@ import { BrokerMetrics } from "./broker_metrics.ts";
 import { ControllerMetrics } from "./controller_metrics.ts";
 import type { ControllerSource } from "./controller_metrics.ts";
 import { Exposition } from "./exposition.ts";
+import type { Scrape } from "./exposition.ts";
 import { addRequests } from "./request_metrics.ts";
 import type { RequestTimes } from "../kafka/request_times.ts";
 import { addDisks } from "./storage_metrics.ts";
@@ -66,15 +67,20 @@ export class NodeMetrics {
 
   /** Concurrent scrapes share one result, so a flood causes no extra work. */
   page(withNames = true): Promise<readonly Uint8Array[]> {
-    const page = this.#pages.get(withNames) ?? this.#collect(withNames).finally(() => this.#pages.delete(withNames));
+    const collect = async (): Promise<readonly Uint8Array[]> => (await this.#fill(new Exposition(withNames))).pieces();
+    const page = this.#pages.get(withNames) ?? collect().finally(() => this.#pages.delete(withNames));
     this.#pages.set(withNames, page);
     return page;
   }
 
-  async #collect(withNames: boolean): Promise<readonly Uint8Array[]> {
+  /** For the supervisor of a machine's brokers, which serves all their metrics together. */
+  async scrape(withNames: boolean): Promise<Scrape> {
+    return (await this.#fill(new Exposition(withNames, { broker_id: this.#node.nodeId }))).scrape();
+  }
+
+  async #fill(page: Exposition): Promise<Exposition> {
     const { clock, directories, requests } = this.#node;
     const turn = new Turn(clock, TURN_MS);
-    const page = new Exposition(withNames);
     this.#process.addTo(page);
     addRequests(page, requests, clock.monotonicMs());
     addDisks(page, directories, clock.monotonicMs());
@@ -83,7 +89,7 @@ export class NodeMetrics {
     this.addMore(page);
     await this.#controller?.addTo(page, turn);
     await this.#broker?.addTo(page, turn);
-    return page.pieces();
+    return page;
   }
 }
 

@@ -1,8 +1,9 @@
 import { SystemClock } from "../../io/clock.ts";
 import type { Listener, Net, Socket, SocketHandler, TlsListening } from "../../io/net.ts";
 import { SOCKET_CLOSED, SYSTEM_BUFFERS } from "../../io/net.ts";
+import type { HttpHead } from "./http_head.ts";
 import { HttpReader } from "./http_reader.ts";
-import type { HttpHead, HttpLimits } from "./http_reader.ts";
+import type { HttpLimits } from "./http_reader.ts";
 import { OpenSockets } from "./http_sockets.ts";
 import type { SocketLimits } from "./http_sockets.ts";
 
@@ -11,7 +12,7 @@ const TURN_BYTES = 512 * 1024;
 const NO_BODY = new Uint8Array(0);
 const CONTINUE = Buffer.from("HTTP/1.1 100 Continue\r\n\r\n");
 
-export interface HttpRequest extends Omit<HttpHead, "isPersistent"> {
+export interface HttpRequest extends Pick<HttpHead, "method" | "path" | "query" | "headers"> {
   readonly body: Uint8Array;
   readonly remoteAddress: string;
   /** Of the client's verified certificate (RFC 2253), or null. */
@@ -150,16 +151,13 @@ class HttpConnection implements SocketHandler {
         if (this.#hasPeerEnded) return this.#socket.end();
         if (this.#isPaused) this.#socket.resume();
         return void (this.#isPaused = false);
-      case "headTooLarge":
-        return this.#socket.close();
       case "head":
         return void this.#authenticate(step.head);
       case "continue":
         this.#unsent = [CONTINUE];
         return this.#send();
       case "refused":
-        this.#isLast = true;
-        return this.#respond(step.head, textResponse(step.status, step.reason));
+        return this.#refuse(step, textResponse(step.status, step.reason));
       case "request":
         return this.#serve(step.head, step.body);
     }
@@ -170,6 +168,10 @@ class HttpConnection implements SocketHandler {
     const refusal = await this.#options.authenticate!(this.#requestOf(head, NO_BODY)).catch(failureResponse);
     this.#isAuthenticated = refusal === null;
     if (refusal === null) return this.#read();
+    this.#refuse(head, refusal);
+  }
+
+  #refuse(head: Pick<HttpHead, "method">, refusal: HttpResponse): void {
     this.#isLast = true;
     // A client reads the refusal only after it has sent its body, which is discarded.
     if (this.#isPaused) this.#socket.resume();
@@ -192,13 +194,15 @@ class HttpConnection implements SocketHandler {
     );
   }
 
-  #respond({ method }: HttpHead, { body, headers, status }: HttpResponse): void {
+  #respond({ method }: Pick<HttpHead, "method">, { body, headers, status }: HttpResponse): void {
     if (this.#state === "done") return;
     const pieces = typeof body === "string" ? [Buffer.from(body)] : body;
     const length = pieces.reduce((sum, piece) => sum + piece.length, 0);
     let lines = `HTTP/1.1 ${status}\r\n`;
     for (const [name, value] of Object.entries(headers)) lines += `${name}: ${value}\r\n`;
-    const head = Buffer.from(`${lines}Content-Length: ${length}\r\n${this.#isLast ? "Connection: close\r\n" : ""}\r\n`);
+    // The length in a 304 would be that of the client's cached copy.
+    if (!status.startsWith("304 ")) lines += `Content-Length: ${length}\r\n`;
+    const head = Buffer.from(`${lines}${this.#isLast ? "Connection: close\r\n" : ""}\r\n`);
     const all = method === "HEAD" ? [head] : [head, ...pieces];
     // Simple health checks read only once, so a short response goes out in one write.
     this.#unsent = length < TURN_BYTES ? [Buffer.concat(all)] : all.reverse();

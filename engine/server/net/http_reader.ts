@@ -1,19 +1,9 @@
 /** Parses HTTP/1.1 requests from a stream of bytes. */
-
-export interface HttpHead {
-  readonly method: string;
-  /** Without the query. */
-  readonly path: string;
-  /** Without the question mark, and not decoded. */
-  readonly query: string;
-  /** Keyed by lowercase name. */
-  readonly headers: ReadonlyMap<string, string>;
-  /** False if the client will not send another request on this connection. */
-  readonly isPersistent: boolean;
-}
+import { isFieldLine, malformed, parseHead } from "./http_head.ts";
+import type { HttpHead, HttpRefusal } from "./http_head.ts";
 
 export interface HttpLimits {
-  /** The server closes a connection whose request line and headers exceed this size. */
+  /** For the request line and headers together. */
   readonly headBytesMax: number;
   /** If 0, request bodies are ignored. */
   readonly bodyBytesMax: number;
@@ -21,16 +11,17 @@ export interface HttpLimits {
 
 export type ReadStep =
   | { readonly kind: "incomplete" }
-  | { readonly kind: "headTooLarge" }
   /** Only if the reader announces heads. The body has not been read yet. */
   | { readonly kind: "head"; readonly head: HttpHead }
   /** The client waits for "100 Continue" before it sends the body. */
   | { readonly kind: "continue" }
-  | { readonly kind: "refused"; readonly head: HttpHead; readonly status: string; readonly reason: string }
+  | HttpRefusal
   | { readonly kind: "request"; readonly head: HttpHead; readonly body: Uint8Array };
 
 const INCOMPLETE: ReadStep = { kind: "incomplete" };
 const NOTHING = Buffer.alloc(0);
+const [CR, LF] = [13, 10];
+const CHUNK_SIZE = /^[\da-f]+([ \t]*;[\t -~\x80-\xff]*)?$/i;
 const LINE_END = Buffer.from("\r\n");
 const HEAD_END = Buffer.from("\r\n\r\n");
 
@@ -60,29 +51,29 @@ export class HttpReader {
     this.#input = this.#input.length === 0 ? view : Buffer.concat([this.#input, view]);
   }
 
-  /** Must not be called again after "headTooLarge" or "refused". */
+  /** Must not be called again after "refused". */
   next(): ReadStep {
     if (this.#head !== null)
       return this.#expecting === "framing" ? this.#beginBody(this.#head) : this.#readBody(this.#head);
+    // Some clients end a body with a line break that they do not count.
+    while (this.#input[0] === CR && this.#input[1] === LF) this.#skip(LINE_END.length);
     const text = this.#takeUntil(HEAD_END);
-    if (text === null) return this.#awaitMore();
-    const head = (this.#head = parseHead(text));
+    if (typeof text !== "string") return text;
+    const head = parseHead(text);
+    if ("kind" in head) return head;
+    this.#head = head;
     this.#expecting = "framing";
     return this.#announcesHeads ? { kind: "head", head } : this.#beginBody(head);
   }
 
   #beginBody(head: HttpHead): ReadStep {
-    const { bodyBytesMax } = this.#limits;
-    const coding = head.headers.get("transfer-encoding")?.toLowerCase();
-    const length = head.headers.get("content-length");
-    if (bodyBytesMax === 0) return this.#complete(head);
-    if (coding !== undefined && (coding !== "chunked" || length !== undefined)) {
-      return malformed(head, "send either a Content-Length or a chunked body");
-    }
-    if (!/^\d+$/.test(length ?? "0") || Number(length) > bodyBytesMax) return this.#tooLarge(head);
-    this.#expecting = coding === undefined ? "body" : "size";
-    this.#missingBytes = Number(length ?? 0);
-    return head.headers.get("expect")?.toLowerCase() === "100-continue" ? { kind: "continue" } : this.#readBody(head);
+    const [{ bodyBytesMax }, { bodyLength }] = [this.#limits, head];
+    // A body that is not read must not be taken for the next request.
+    if (bodyBytesMax === 0) return this.#complete(bodyLength === 0 ? head : { ...head, isPersistent: false });
+    this.#expecting = bodyLength === "chunked" ? "size" : "body";
+    this.#missingBytes = bodyLength === "chunked" ? 0 : bodyLength;
+    if (this.#missingBytes > bodyBytesMax) return this.#tooLarge(head);
+    return head.expectsContinue ? { kind: "continue" } : this.#readBody(head);
   }
 
   #readBody(head: HttpHead): ReadStep {
@@ -94,19 +85,22 @@ export class HttpReader {
         this.#expecting = "chunkEnd";
       }
       const line = this.#takeUntil(LINE_END);
-      if (line === null) return this.#awaitMore();
+      if (typeof line !== "string") return line;
       const step = this.#readChunkLine(head, line);
       if (step !== null) return step;
     }
   }
 
   #readChunkLine(head: HttpHead, line: string): ReadStep | null {
-    if (this.#expecting === "trailer") return line === "" ? this.#complete(head) : null;
+    if (this.#expecting === "trailer") {
+      if (line === "") return this.#complete(head);
+      return isFieldLine(line) ? null : malformed("a trailer must be NAME: VALUE", head.method);
+    }
     if (this.#expecting === "chunkEnd") {
       this.#expecting = "size";
-      return line === "" ? null : malformed(head, "a chunk is longer than its size");
+      return line === "" ? null : malformed("a chunk is longer than its size", head.method);
     }
-    if (!/^[\da-f]+(;|$)/i.test(line)) return malformed(head, "a chunk has no size");
+    if (!CHUNK_SIZE.test(line)) return malformed("a chunk has no size", head.method);
     this.#missingBytes = Number.parseInt(line, 16);
     if (this.#bodyBytes + this.#missingBytes > this.#limits.bodyBytesMax) return this.#tooLarge(head);
     this.#expecting = this.#missingBytes === 0 ? "trailer" : "chunk";
@@ -125,20 +119,25 @@ export class HttpReader {
     this.#skip(count);
   }
 
-  #takeUntil(end: Buffer): string | null {
-    const at = this.#input.indexOf(end);
-    if (at < 0 || at + end.length > this.#limits.headBytesMax + 1) return null;
-    const text = this.#input.toString("latin1", 0, at);
-    this.#skip(at + end.length);
-    return text;
+  /** Returns the text before `end`, or else what to do without it. */
+  #takeUntil(end: Buffer): string | ReadStep {
+    const { headBytesMax } = this.#limits;
+    const allowed = this.#input.subarray(0, headBytesMax + 1);
+    const at = allowed.indexOf(end);
+    const text = allowed.toString("latin1", 0, at < 0 ? allowed.length : at);
+    if (/(?<!\r)\n/.test(text)) return malformed("end each line with CR LF");
+    if (at >= 0) {
+      this.#skip(at + end.length);
+      return text;
+    }
+    if (allowed.length <= headBytesMax) return INCOMPLETE;
+    const refusal = malformed(`a request's line and headers, or a line of its chunks, may have ${headBytesMax} bytes`);
+    if (end !== HEAD_END) return refusal;
+    return { ...refusal, status: text.includes("\n") ? "431 Request Header Fields Too Large" : "414 URI Too Long" };
   }
 
   #skip(count: number): void {
     this.#input = count === this.#input.length ? NOTHING : this.#input.subarray(count);
-  }
-
-  #awaitMore(): ReadStep {
-    return this.#input.length > this.#limits.headBytesMax ? { kind: "headTooLarge" } : INCOMPLETE;
   }
 
   #complete(head: HttpHead): ReadStep {
@@ -151,27 +150,6 @@ export class HttpReader {
 
   #tooLarge(head: HttpHead): ReadStep {
     const reason = `a request may have ${this.#limits.bodyBytesMax} bytes at most`;
-    return { kind: "refused", head, status: "413 Content Too Large", reason };
+    return { kind: "refused", method: head.method, status: "413 Content Too Large", reason };
   }
-}
-
-function malformed(head: HttpHead, reason: string): ReadStep {
-  return { kind: "refused", head, status: "400 Bad Request", reason };
-}
-
-function parseHead(text: string): HttpHead {
-  const [first = "", ...lines] = text.split("\r\n");
-  const [method = "", target = "", version] = first.split(" ");
-  const headers = new Map<string, string>();
-  for (const line of lines) {
-    const colon = line.indexOf(":");
-    const [name, value] = [line.slice(0, Math.max(colon, 0)).toLowerCase(), line.slice(colon + 1).trim()];
-    // Two lengths become an invalid one, because a proxy may have used the other.
-    const isRepeatedLength = name === "content-length" && (headers.get(name) ?? value) !== value;
-    headers.set(name, isRepeatedLength ? "" : value);
-  }
-  const mark = target.indexOf("?");
-  const [path, query] = mark < 0 ? [target, ""] : [target.slice(0, mark), target.slice(mark + 1)];
-  const isPersistent = version === "HTTP/1.1" && headers.get("connection")?.toLowerCase().includes("close") !== true;
-  return { method, path, query, headers, isPersistent };
 }

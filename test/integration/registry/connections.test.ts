@@ -25,15 +25,18 @@ async function dial(url = broker.registryUrl) {
 }
 
 const post = (length: number, more = "") =>
-  `POST /subjects/s/versions HTTP/1.1\r\nContent-Length: ${length}\r\n${more}\r\n`;
+  `POST /subjects/s/versions HTTP/1.1\r\nHost: localhost\r\nContent-Length: ${length}\r\n${more}\r\n`;
 
 test("a body follows 100 Continue, and pipelined requests are answered in order before the connection ends", async () => {
   const { seen, socket } = await dial();
   const body = JSON.stringify({ schema: '"int"' });
   socket.write(post(body.length, "Expect: 100-continue\r\n"));
   await until("100 Continue", () => seen.text === "HTTP/1.1 100 Continue\r\n\r\n");
-  const reads = "GET /schemas/ids/1 HTTP/1.1\r\n\r\nGET /schemas/ids/2 HTTP/1.1\r\n\r\n".repeat(100);
-  socket.write(`${body}${reads}GET /subjects HTTP/1.1\r\nConnection: close\r\n\r\n`);
+  const reads =
+    "GET /schemas/ids/1 HTTP/1.1\r\nHost: localhost\r\n\r\nGET /schemas/ids/2 HTTP/1.1\r\nHost: localhost\r\n\r\n".repeat(
+      100,
+    );
+  socket.write(`${body}${reads}GET /subjects HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n`);
   await until("the end", () => seen.isClosed);
   const statuses = Array.from(seen.text.matchAll(/HTTP\/1.1 (\d+)/g), ([, status]) => status).join();
   expect(statuses).toBe(`100,200,${"200,404,".repeat(100)}200`);

@@ -160,7 +160,6 @@ const USAGE_MESSAGES: Readonly<Record<string, readonly string[]>> = {
   "cli/serve/serve_config.ts": ["are not read", "is set by --brokers", "part of a machine"],
   "cli/serve/machine/machine_plan.ts": ["only a controller"],
   "cli/serve/machine/slot_properties.ts": ["that clients use"],
-  "cli/serve/machine/supervised_broker.ts": ["choose another port"],
   "core/config/machine_config.ts": ["millrace serve"],
   "node/start_node.ts": ["runs several brokers"],
   "tools/images/zoo_images.ts": ["is not read"],

@@ -4,13 +4,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { watchLoop } from "../../../engine/cli/serve/loop_watch.ts";
 import { brokerCount, planMachine } from "../../../engine/cli/serve/machine/machine_plan.ts";
-import { mergeMetrics } from "../../../engine/cli/serve/machine/merge_metrics.ts";
 import { WHOLE_MACHINE } from "../../../engine/cli/serve/node_start.ts";
 import { parseBrokerConfig } from "../../../engine/core/config/broker_config.ts";
 import { autoBrokerCount } from "../../../engine/core/config/machine_config.ts";
 import { Lifetime } from "../../../engine/io/async/lifetime.ts";
 import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
-import { Exposition } from "../../../engine/server/metrics/exposition.ts";
+import { Exposition, encodeLabels, joinScrapes } from "../../../engine/server/metrics/exposition.ts";
 import { Flags } from "../../../engine/tools/shell/command.ts";
 import { ensureFormatted } from "../../../engine/tools/shell/node_directory.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
@@ -29,20 +28,28 @@ test("a higher count is refused if its processes alone would exceed the memory l
   expect(() => brokerCount("6", 1, 1, 512 * MIB)).toThrow("6 brokers need at least 600");
 });
 
-test("merged scrapes have each metric once, and leave label values alone", () => {
-  const scrape = (nodeId: number, ...names: string[]) => {
-    const page = new Exposition();
-    for (const name of names) page.gauge(name, "Help").add(nodeId, name === "b" ? { group: "x y{\n# HELP z" } : {});
-    return { nodeId, text: Buffer.concat(page.pieces()).toString() };
-  };
-  expect(mergeMetrics([scrape(1, "a"), scrape(2, "b", "a"), scrape(3)]).split("\n")).toEqual([
+test("joined scrapes have each metric once, the broker's label on every sample, and users' names as they are", () => {
+  const group = "x\r# HELP a\u2028y z{$&\n";
+  const [first, second] = [1, 2].map((id) => new Exposition(true, { broker_id: id }));
+  first!.gauge("a", "Help").add(1);
+  first!.gauge("empty", "Help");
+  second!.gauge("b", "Help").addOfPartition(2, 7, encodeLabels({ group }));
+  second!.gauge("a", "Help").add(2, { group });
+  second!.family("c", "summary", "Help").addSeconds({ quantileMs: () => 0, sumMs: 1_000, count: 3 } as never, 0);
+  const lines = Buffer.from(joinScrapes([first!.scrape(), second!.scrape()])).toString();
+  const label = `group="${group.replace("\n", "\\n")}"`;
+  expect(lines.split("\n").filter((line) => !line.includes("quantile"))).toEqual([
     "# HELP a Help",
     "# TYPE a gauge",
     'a{broker_id="1"} 1',
-    'a{broker_id="2"} 2',
+    `a{broker_id="2",${label}} 2`,
     "# HELP b Help",
     "# TYPE b gauge",
-    'b{broker_id="2",group="x y{\\n# HELP z"} 2',
+    `b{broker_id="2",partition="7",${label}} 2`,
+    "# HELP c Help",
+    "# TYPE c summary",
+    'c_sum{broker_id="2"} 1',
+    'c_count{broker_id="2"} 3',
     "",
   ]);
 });

@@ -4,11 +4,10 @@ import type { Problem, ReportedProblem } from "../../../core/model/problem.ts";
 import { within } from "../../../io/async/wait.ts";
 import type { Clock } from "../../../io/clock.ts";
 import { releaseVersion } from "../../../io/system/version.ts";
-import { Exposition } from "../../../server/metrics/exposition.ts";
+import { Exposition, joinScrapes } from "../../../server/metrics/exposition.ts";
 import { PROBLEMS_TOLD_MAX } from "../../../server/net/broker_limits.ts";
 import type { Health } from "../../../server/net/health.ts";
 import type { Status } from "../status_access.ts";
-import { mergeMetrics } from "./merge_metrics.ts";
 import type { Answers, Question } from "./messages.ts";
 import type { SupervisedBroker } from "./supervised_broker.ts";
 
@@ -122,10 +121,7 @@ export class MachineStatus implements Status {
       up.add(Number(broker.state === "serving" && Boolean(answer)), labels);
       restarts.add(broker.restarts, labels);
     }
-    const scrapes = asked.flatMap(({ answer, broker: { serving } }) =>
-      answer && serving ? { nodeId: serving.nodeId, text: new TextDecoder().decode(answer) } : [],
-    );
-    return [...page.pieces(), Buffer.from(mergeMetrics(scrapes))];
+    return [joinScrapes([page.scrape(), ...asked.map(({ answer }) => answer ?? [])])];
   }
 
   #askAll<Q extends Question>(question: Q, waitMsMax: number): Promise<Asked<Q>[]> {

@@ -4,6 +4,7 @@ import type { HostAndPort } from "../../../core/config/member_config.ts";
 import type { Problem } from "../../../core/model/problem.ts";
 import type { LocalRoute } from "../../../io/runtime/local_routes.ts";
 import type { Properties } from "../../../node/member_state.ts";
+import type { Scrape } from "../../../server/metrics/exposition.ts";
 import type { Health } from "../../../server/net/health.ts";
 import type { FlagValues } from "../../../tools/shell/command.ts";
 import type { NodePlan } from "../serve_node.ts";
@@ -58,8 +59,8 @@ export interface Answers {
   readonly health: Health;
   readonly serving: readonly string[];
   readonly strict: readonly string[];
-  readonly metrics: Uint8Array | null;
-  readonly metricsWithoutNames: Uint8Array | null;
+  readonly metrics: Scrape | null;
+  readonly metricsWithoutNames: Scrape | null;
   /** How many partitions the metadata assigns to the broker. Null while it starts. */
   readonly replicas: number | null;
 }

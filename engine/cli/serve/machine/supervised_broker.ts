@@ -18,7 +18,7 @@ const SILENT_POLLS_MAX = 12;
 
 /** A listener's advice does not help a further broker. */
 export function withStepAdvice(reason: string): string {
-  return reason.replace("choose another port with --port", "set another machine.port.step");
+  return reason.replace(/choose another port with --port$/, "set another machine.port.step");
 }
 
 export type BrokerState = "waiting" | "starting" | "serving" | "down" | "stopping" | "stopped" | "removed";

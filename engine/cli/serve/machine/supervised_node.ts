@@ -27,8 +27,8 @@ const ANSWERS: { readonly [Q in Question]: (status: NodeStatus) => Answers[Q] | 
   health: (status) => status.health(),
   serving: (status) => status.serving(),
   strict: (status) => status.strict(),
-  metrics: (status) => status.metrics(true)?.then((pieces) => Buffer.concat(pieces)) ?? null,
-  metricsWithoutNames: (status) => status.metrics(false)?.then((pieces) => Buffer.concat(pieces)) ?? null,
+  metrics: (status) => status.nodeMetrics()?.scrape(true) ?? null,
+  metricsWithoutNames: (status) => status.nodeMetrics()?.scrape(false) ?? null,
   replicas: ({ node }) => (node === null ? null : node.broker!.store.image.tally.replicasOn(node.nodeId)),
 };
 

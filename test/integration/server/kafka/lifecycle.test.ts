@@ -247,7 +247,7 @@ describe("the health page", () => {
     const firstOpen = silent.findIndex(({ isClosed }) => !isClosed);
     expect(silent.length - firstOpen).toBe(HEALTH_CONNECTIONS_MAX);
     const asking = net.connect(page.port)!;
-    asking.send(new TextEncoder().encode("GET /health HTTP/1.1\r\n\r\n"));
+    asking.send(new TextEncoder().encode("GET /health HTTP/1.1\r\nHost: localhost\r\n\r\n"));
     expect(new TextDecoder().decode(asking.read())).toStartWith("HTTP/1.1 200 OK");
     page.stop();
   });

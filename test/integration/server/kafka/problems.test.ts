@@ -226,7 +226,7 @@ test("a long list reaches also who takes it in small pieces, whole", () => {
   const net = new SimulatedNet();
   const page = serveHealth(net, "127.0.0.1", 0, () => ({ ok: true, details: problems.list(100) }));
   const peer = net.connect(page.port, 1_000)!;
-  peer.send(new TextEncoder().encode("GET /health HTTP/1.1\r\n\r\n"));
+  peer.send(new TextEncoder().encode("GET /health HTTP/1.1\r\nHost: localhost\r\n\r\n"));
   let text = "";
   for (let piece = peer.read(); piece.length > 0; piece = peer.read()) text += new TextDecoder().decode(piece);
   const told = JSON.parse(text.slice(text.indexOf("\r\n\r\n"))) as { count: number; problems: ReportedProblem[] };

@@ -1,9 +1,10 @@
 import { expect, test } from "bun:test";
+import { parseHead } from "../../../../engine/server/net/http_head.ts";
 import { HttpReader } from "../../../../engine/server/net/http_reader.ts";
 import { Chance } from "../../../support/chance.ts";
 
 const LIMITS = { headBytesMax: 200, bodyBytesMax: 50 };
-const POST = "POST /a?b=c?d HTTP/1.1\r\n";
+const POST = "POST /a?b=c?d HTTP/1.1\r\nHost: x\r\n";
 const CHUNKED = `${POST}Transfer-Encoding: chunked\r\n\r\n`;
 const STREAM =
   `GET / HTTP/1.1\r\nHost: x\r\n\r\n${POST}Content-Length: 4\r\nExpect: 100-continue\r\n\r\n\r\n\r\n` +
@@ -17,7 +18,6 @@ function read(text: string, size: () => number = () => text.length): string[] {
     reader.push(Buffer.from(text.slice(at, (at += size())), "latin1"));
     for (let step = reader.next(); step.kind !== "incomplete"; step = reader.next()) {
       if (step.kind === "refused") return [...found, step.status];
-      if (step.kind === "headTooLarge") return [...found, step.kind];
       if (step.kind !== "request") found.push(step.kind);
       else found.push([step.head.path, step.head.query, step.head.isPersistent, Buffer.from(step.body)].join(" "));
     }
@@ -33,17 +33,45 @@ test("pipelined requests are read alike, however their bytes arrive", () => {
 
 test.each([
   [`${POST}Content-Length: 51\r\n\r\n`, "413"],
-  [`${POST}Content-Length: -1\r\n\r\n`, "413"],
-  [`${POST}Content-Length: 1\r\nContent-Length: 2\r\n\r\n`, "413"],
+  [`${POST}Content-Length: -1\r\n\r\n`, "400"],
+  [`${POST}Content-Length: 1\r\nContent-Length: 2\r\n\r\n`, "400"],
   [`${POST}Content-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n`, "400"],
   [`${POST}Transfer-Encoding: gzip\r\n\r\n`, "400"],
   [`${CHUNKED}20\r\n${"x".repeat(32)}\r\n20\r\n`, "413"],
   [`${CHUNKED}1\r\nxy\r\n`, "400"],
   [`${CHUNKED}-1\r\n`, "400"],
-  [CHUNKED + "1".repeat(201), "headTooLarge"],
-  [`${POST}X: ${"y".repeat(200)}\r\n\r\n`, "headTooLarge"],
+  [CHUNKED + "1".repeat(201), "400"],
+  [`${POST}X: ${"y".repeat(200)}\r\n\r\n`, "431"],
+  [`GET /${"y".repeat(200)}`, "414"],
+  [`${POST}Content-Length : 1\r\n\r\n`, "400"],
+  [`${POST}Content-Length: 1\xa0\r\n\r\n`, "400"],
+  [`${POST}X: 1\r\n Content-Length: 1\r\n\r\n`, "400"],
+  [`${POST}X: 1\nContent-Length: 1\r\n\r\n`, "400"],
+  [`${POST}X: 1\rContent-Length: 1\r\n\r\n`, "400"],
+  [`${POST}X: \0\r\n\r\n`, "400"],
+  [`${POST}no colon\r\n\r\n`, "400"],
+  [`${POST}Host: x\r\n\r\n`, "400"],
+  [`${POST}Transfer-Encoding: gzip\r\nTransfer-Encoding: chunked\r\n\r\n`, "501"],
+  [`${CHUNKED}1;a\rb\r\n`, "400"],
+  [`${CHUNKED}0\r\nGET / HTTP/1.1\r\n\r\n`, "400"],
+  ["POST / HTTP/1.0\r\nTransfer-Encoding: chunked\r\n\r\n", "400"],
+  ["GET / HTTP/1.1\r\n\r\n", "400"],
+  ["GET / HTTP/1.0\n\n", "400"],
+  ["GET /a b HTTP/1.0\r\n\r\n", "400"],
+  ["GET a HTTP/1.0\r\n\r\n", "400"],
+  ["GET http://user@x/ HTTP/1.0\r\n\r\n", "400"],
+  ["GET / HTTP/2.0\r\n\r\n", "505"],
 ])("%j is refused", (text, outcome) => {
   expect(read(text)).toEqual([expect.stringContaining(outcome)]);
+});
+
+test("an empty line first, a repeated length and a URL as the target are served, and the URL names the host", () => {
+  expect(read(`\r\n${POST}Content-Length: 1\r\nContent-Length:1 \r\n\r\nx\r\n`)).toEqual(["/a b=c?d true x"]);
+  expect(parseHead("GET HTTP://other:80?q HTTP/1.1\r\nHost: x")).toMatchObject({
+    path: "/",
+    query: "q",
+    headers: new Map([["host", "other:80"]]),
+  });
 });
 
 test("damaged streams throw nothing, and their outcome does not depend on the pieces", () => {
