@@ -65,7 +65,7 @@ const REMEDIES: readonly Entry[] = [
   ["cli/serve/join_flag.ts", "choose another node.id", repeated(DISKS, "the flags that millrace cluster prints")],
   ["cli/serve/join_flag.ts", "If that node has lost its disk", followed(DISKS, "has founded another cluster")],
   ["cli/serve/join_flag.ts", "mount its disk", followed(BROKER_COUNT, "missing or copied")],
-  ["cli/data/directory_ages.ts", "--accept-loss", followed("system/node/machine/copies.test.ts", "an older directory")],
+  ["cli/data/directory_ages.ts", "--accept-loss", followed("system/node/machine/refusals.test.ts", "an older directory")],
   ["cli/serve/loop_watch.ts", "run more brokers", repeated(BROKER_COUNT, "from 1 to 3 to 1")],
   ["cli/serve/machine/machine_plan.ts", "--brokers 1", followed(BROKER_COUNT, "from 1 to 3 to 1")],
   ["cli/serve/machine/machine_plan.ts", "--replace ID", repeated("system/node/machine/in_cluster.test.ts", "a lost disk")],

@@ -56,20 +56,30 @@ export async function changeCount(change: CountChange): Promise<void> {
     const removal = { ids: surplus, allowsFewer: false, allowsLoss: false };
     // A removal that is refused moves nothing.
     if (surplus.length > 0) planRemoval(await settledPartitions(cluster), await allBrokers(cluster), removal);
+    if (surplus.length > 0) await requireNoneHidden(cluster, change);
     await requireSameRetention(cluster, [...change.kept, ...surplus]);
     await spread(remoteBalanceAdmin(cluster), change);
     if (surplus.length === 0) return;
     await moveReplicas(cluster, removal, NO_TERMINAL);
-    const left = await change.surplusReplicas();
-    if (left > 0) {
-      const advice = "if that lasts, add the brokers' user to super.users, or run the command as an administrator";
-      throw new UsageError(`${left} replicas are left there: ${advice}`);
-    }
+    requireNoneLeft(await change.surplusReplicas());
     await unregisterAll(cluster, surplus);
   } finally {
     forget();
     cluster.close();
   }
+}
+
+/** The replicas of topics that ACLs hide would stay behind after all others had moved. */
+async function requireNoneHidden(cluster: Cluster, { surplus, surplusReplicas }: CountChange): Promise<void> {
+  const visible = (await allPartitions(cluster)).flatMap(({ replicas }) =>
+    replicas.filter((id) => surplus.includes(id)),
+  );
+  requireNoneLeft((await surplusReplicas()) - visible.length);
+}
+
+function requireNoneLeft(left: number): void {
+  const advice = "if that lasts, add the brokers' user to super.users, or run the command as an administrator";
+  if (left > 0) throw new UsageError(`${left} replicas would be left there: ${advice}`);
 }
 
 /** A partition that is being reassigned lists its old and its new replicas. */

@@ -1,4 +1,4 @@
-/** A machine is served only from directories that belong together, and gets further brokers all or not at all. */
+/** A machine is served only from directories that belong together, and begins no change of its count that must fail. */
 import { expect, test } from "bun:test";
 import { cpSync, existsSync, mkdirSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { TIMEOUT_MS, killAll } from "../../../support/node/machines.ts";
@@ -56,6 +56,26 @@ test(
     expect(["cluster.properties", "millrace.brokers"].filter((name) => existsSync(`${node.dir}/${name}`))).toEqual([]);
     await node.serve(3, "--set", "machine.port.step=1");
     await node.untilSettled(3);
+    await killAll(node);
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  "a lower count moves nothing while ACLs hide a topic from the supervisor",
+  async () => {
+    const node = service();
+    const acls = [
+      "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+      "allow.everyone.if.no.acl.found=true",
+    ].flatMap((property) => ["--set", property]);
+    await node.serve(2, ...acls, "--create-topics", "hidden:2:1,shown:2:1");
+    await node.untilSettled(2);
+    await node.says("acls --add --allow-principal User:other --topic hidden --operation Describe");
+    await node.program!.stop();
+    await node.serve(1, ...acls);
+    await node.program!.waitFor(/1 replicas would be left there/, TIMEOUT_MS);
+    expect((await node.placement("shown")).flat().sort()).toEqual([1, 2]);
     await killAll(node);
   },
   TIMEOUT_MS,
