@@ -78,7 +78,9 @@ export function nextPartition(
   // With witnesses there is no leader, so nothing is committed without a replica that leaves the ISR.
   const minIsr = witnesses.length > 0 ? Infinity : rules.minIsr;
   const eligible = rules.hasElr ? eligibleAfter(before, moved.isr, lost, minIsr).filter(stays) : [];
-  const lastLeader = rules.hasElr && stays(known.leader) ? known.leader : null;
+  // Like an eligible replica, a witness may have records that the last leader has lost.
+  const isMissing = (id: number): boolean => id !== known.leader && !(logs.reports.has(id) && rules.canLead(id));
+  const lastLeader = rules.hasElr && stays(known.leader) && !witnesses.some(isMissing) ? known.leader : null;
   const standIn = lastLeader === null ? null : standInFor(lastLeader, moved.replicas, rules.minIsr, logs);
   const awaited = eligible.filter((id) => rules.isAwaited?.(id) === true && [before.leader, known.leader].includes(id));
   const electable = awaited.length > 0 ? awaited : eligible;

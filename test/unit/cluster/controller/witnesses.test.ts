@@ -43,3 +43,15 @@ test("no unclean election passes over an ISR member that the controller has yet 
   expect(nextPartition(before, {}, { ...rules, hasReported: (id) => id !== 3 }).leader).toBe(-1);
   expect(nextPartition(before, {}, rules)).toMatchObject({ leader: 3, lastKnownElr: [] });
 });
+
+test("the last leader does not lead alone while a witness is slow to report, or is down again", () => {
+  const before = partition([1, 2], { isr: [], leader: -1, lastKnownElr: [1, 2] });
+  const leaderWith = (reports: Map<number, LogReport>, inService: number[]) => {
+    const canLead = (id: number) => inService.includes(id);
+    const rules = { minIsr: 1, hasElr: true, election: "online", canLead } as unknown as PartitionRules;
+    return nextPartition(before, {}, rules, { reports, isIncomplete: false }).leader;
+  };
+  const own = new Map([[1, log(5, { 1: 0 })]]);
+  const both = new Map([...own, [2, log(9, { 1: 0 })]]);
+  expect([leaderWith(own, [1, 2]), leaderWith(both, [1]), leaderWith(both, [1, 2])]).toEqual([-1, -1, 2]);
+});
