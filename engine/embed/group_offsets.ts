@@ -85,7 +85,7 @@ export class GroupOffsets {
     return this.#shard!.state.offsets.isUnstable(this.#groupId, this.#topic.name, partition);
   }
 
-  /** Throws KafkaError if the group refuses the commit. */
+  /** Throws KafkaError if the group refuses the commit, or a new position does not fit into memory. */
   plan(offsets: NewOffsets, metadata: string | null): readonly StateRecord[] {
     const groupId = this.#groupId;
     const { id, name } = this.#topic;
@@ -107,7 +107,10 @@ export class GroupOffsets {
     };
     const rules = { nowMs: this.#store.clock.wallMs(), metadataLengthMax: Infinity };
     const plan = planOffsetCommit(this.#shard!.state.groups.get(groupId), commit, rules);
-    if (typeof plan !== "number") return plan.records;
+    if (typeof plan !== "number") {
+      this.#shard!.state.admitOffsets(commit);
+      return plan.records;
+    }
     const advice = "consumers are members of the group of that name: take another name, or stop them";
     throw this.error(plan, plan === ErrorCode.UNKNOWN_MEMBER_ID ? advice : errorName(plan));
   }

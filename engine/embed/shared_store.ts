@@ -26,6 +26,7 @@ export async function openSharedStore(options: Omit<StoreOptions, "disk">): Prom
       shared.store.retain();
     },
     closed: (shared) => shared.store.closing,
+    ended: (shared) => shared.store.ended,
   });
   return store;
 }

@@ -34,7 +34,7 @@ export class ZnodeService {
   readonly voter: ZnodeVoter;
   readonly server: ZooServer;
 
-  constructor(platform: Platform, zoo: ZooService, place: ZnodePlace) {
+  constructor(platform: Platform, zoo: ZooService, place: ZnodePlace, memory = place.environment.stateMemory) {
     const { clock, random } = platform;
     const { state } = this;
     const { logger } = place;
@@ -54,7 +54,7 @@ export class ZnodeService {
     this.clusterId = place.clusterId;
     this.voter = voter;
     const net = platform.netOf("broker");
-    this.server = new ZooServer({ ...platform, settings: zoo, net, logger, state, voter });
+    this.server = new ZooServer({ ...platform, settings: zoo, net, logger, state, voter, memory });
   }
 
   /** Returns its addresses, in the order of the settings. */

@@ -6,6 +6,8 @@ import { parseBrokerConfig } from "../core/config/broker_config.ts";
 import type { PeerDemands } from "../core/config/peer_certificate.ts";
 import { DataDirectoryError } from "../core/model/errors.ts";
 import type { Disk } from "../io/disk.ts";
+import { stateBytes } from "../io/memory_budget.ts";
+import { StateMemory } from "../io/state_memory.ts";
 import type { Platform } from "../io/platform.ts";
 import { Lifetime } from "../io/async/lifetime.ts";
 import { openTlsIdentity, tlsDialer } from "../io/runtime/tls.ts";
@@ -58,7 +60,9 @@ export async function startZooKeeper(platform: Platform, options: ZooKeeperOptio
   };
   try {
     prepareData({ disk: held.environment.disk, clock: platform.clock, logger, zoo }, found, plan);
-    const service = new ZnodeService(platform, zoo, {
+    // No other kind of state shares this process.
+    const limits = { bytesOf: () => stateBytes(null), advice: "give the server more memory" };
+    const place = {
       ...held,
       logger,
       dir,
@@ -68,7 +72,8 @@ export async function startZooKeeper(platform: Platform, options: ZooKeeperOptio
       mayFound: plan !== "copy",
       listenerName: "CONTROLLER",
       connect,
-    });
+    };
+    const service = new ZnodeService(platform, zoo, place, new StateMemory(limits, platform.clock, logger));
     stops.push(() => service.stop());
     if (peerPort !== null) {
       const self = { clusterId: ENSEMBLE_ID, nodeId: zoo.id };

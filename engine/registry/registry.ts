@@ -239,7 +239,7 @@ export class Registry implements RegistryService {
     const coordinator = new Coordinator<RegistryState>({
       ...this.#parts,
       topic: SCHEMAS,
-      makeState: (shard) => new RegistryState(() => this.#onLoaded(shard)),
+      makeState: (shard) => new RegistryState(() => this.#onLoaded(shard), this.#parts.store.environment.stateMemory),
     });
     coordinator.start();
     return coordinator;
@@ -248,7 +248,14 @@ export class Registry implements RegistryService {
   #onLoaded(loaded: Shard<RegistryState>): void {
     const { clock, store } = this.#parts;
     const partition = store.partitions.find(SCHEMAS_TOPIC, loaded.index)!;
-    const shard = new RegistryShard(loaded, { partition, pacer: this.#pacer, clock, clusterId: store.clusterId });
+    const memory = store.environment.stateMemory;
+    const shard = new RegistryShard(loaded, {
+      partition,
+      memory,
+      pacer: this.#pacer,
+      clock,
+      clusterId: store.clusterId,
+    });
     this.#shards.set(loaded, shard);
     if (!isRegistryTopic(store.image, SCHEMAS_TOPIC)) return;
     shard.protectHighestId().catch(ignore); // the next load tries again

@@ -4,6 +4,7 @@ import { KafkaError } from "../core/model/errors.ts";
 import type { Offset } from "../core/model/offsets.ts";
 import { ignore } from "../io/async/wait.ts";
 import type { Clock } from "../io/clock.ts";
+import type { StateMemory } from "../io/state_memory.ts";
 import type { Shard } from "../server/coordinators/runtime/shard.ts";
 import { recordRuns } from "../server/coordinators/runtime/state_batch.ts";
 import type { RegistryRequest, RegistryResponse } from "../server/kafka/registry_service.ts";
@@ -12,6 +13,7 @@ import { dispatch } from "./api/dispatch.ts";
 import type { Permissions } from "./api/permissions.ts";
 import { WORK_MS_MAX } from "./pacer.ts";
 import type { Pacer } from "./pacer.ts";
+import { notPermitted } from "./state/errors.ts";
 import { reservationAfterRewind } from "./state/id_reservation.ts";
 import { idsAtRisk } from "./state/message_indexes.ts";
 import type { Plan } from "./state/model.ts";
@@ -23,6 +25,7 @@ import { findingsOf, lastingFindings, lineOf, takeoverFindings } from "./state/t
 
 export interface ShardParts {
   readonly partition: Partition;
+  readonly memory: StateMemory;
   readonly pacer: Pacer;
   readonly clock: Clock;
   readonly clusterId: string;
@@ -114,6 +117,8 @@ export class RegistryShard {
       if (this.#isRewound()) await this.#skipLostIds(); // R4
       const { changes, result } = await plan();
       this.#requireCurrent();
+      const full = this.#parts.memory.admit("schemas", this.#shard.state.addedBytes(changes), "growth");
+      if (full !== null) throw notPermitted(full.message);
       return { result, committed: this.#append(changes) };
     });
     this.#lastPlan = appended.catch(ignore);

@@ -102,6 +102,8 @@ export interface ImageParts {
   readonly producerIdsOwner: { readonly brokerId: number; readonly brokerEpoch: number } | null;
   /** Records that nothing here acts on - ACLs, SCRAM, quotas, tokens - framed, by what identifies them. */
   readonly preserved: SharedMap<Uint8Array>;
+  /** See setting_bytes.ts. */
+  readonly settingBytes: number;
 }
 
 export const METADATA_VERSION_FEATURE = "metadata.version";
@@ -214,4 +216,5 @@ export const EMPTY_IMAGE = new MetadataImage({
   nextProducerId: 0,
   producerIdsOwner: null,
   preserved: SharedMap.empty(),
+  settingBytes: 0,
 });

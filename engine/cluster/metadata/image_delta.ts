@@ -9,6 +9,7 @@ import type { LogPosition } from "../raft/position.ts";
 import type { BrokerImage, ControllerImage, PartitionImage, TopicImage } from "./image.ts";
 import { ConfigResourceType, METADATA_VERSION_FEATURE, MetadataImage, configKey } from "./image.ts";
 import { PartitionTally } from "./partition_tally.ts";
+import { configBytes, preservedBytes } from "./setting_bytes.ts";
 import { preservedChange } from "./preserved.ts";
 import type { MetadataRecord, ValueOfRecord } from "./records.ts";
 import { isSameList, sharedBrokers, sharedDirectories } from "./shared_lists.ts";
@@ -106,7 +107,10 @@ export class ImageDelta {
     this.#applied = true;
     const { base } = this;
     const preserved = base.parts.preserved.edit();
+    let { settingBytes } = base.parts;
+    for (const [key, now] of this.#configs) settingBytes += configBytes(now) - configBytes(base.parts.configs.get(key));
     for (const [key, frame] of this.#preserved) {
+      settingBytes += preservedBytes(frame) - preservedBytes(preserved.get(key));
       if (frame === null) preserved.delete(key);
       else preserved.set(key, frame);
     }
@@ -120,6 +124,7 @@ export class ImageDelta {
       nextProducerId: this.#nextProducerId,
       producerIdsOwner: this.#producerIdsOwner,
       preserved: preserved.finish(),
+      settingBytes,
     });
   }
 

@@ -27,6 +27,7 @@ export interface Difference<Value> {
  * Owner: whoever holds an image; freely shared. Errors: none.
  */
 export class SharedMap<Value> {
+  static readonly #EMPTY = new SharedMap<never>(new Array<Group<never>>(GROUP_COUNT).fill(EMPTY_GROUP), 0);
   readonly #groups: readonly Group<Value>[];
   readonly size: number;
 
@@ -36,7 +37,7 @@ export class SharedMap<Value> {
   }
 
   static empty<Value>(): SharedMap<Value> {
-    return new SharedMap<Value>(new Array<Group<Value>>(GROUP_COUNT).fill(EMPTY_GROUP), 0);
+    return SharedMap.#EMPTY as unknown as SharedMap<Value>;
   }
 
   get(key: string): Value | undefined {
@@ -128,6 +129,7 @@ export class SharedMapEdit<Value> {
     assert(!this.#finished, "an edit is finished once");
     this.#finished = true;
     if (this.#owned.size === 0) return this.#base;
+    if (this.#size === 0) return SharedMap.empty();
     const groups = [...this.#groups];
     for (const [index, shard] of this.#owned) {
       const at = index % GROUP_COUNT;

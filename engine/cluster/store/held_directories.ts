@@ -18,7 +18,8 @@ import type { DirectoryPlace } from "./several_directories.ts";
 import { directorySettings } from "./store_settings.ts";
 import type { Tuning } from "./tuning.ts";
 import { ExpiryClock } from "../../io/expiry_clock.ts";
-import { memoryBudget } from "../../io/memory_budget.ts";
+import { memoryBudget, stateBytes } from "../../io/memory_budget.ts";
+import { StateMemory, stateLimits } from "../../io/state_memory.ts";
 
 /** A node's data directories, locked by this process. */
 export interface Held {
@@ -36,7 +37,9 @@ export interface Held {
  * Opens all directories or none, but skips one with a disk fault unless it is the first. Throws as LogDirectory.open.
  */
 export function holdAll(options: Holding): Held {
-  const holding = { ...options, expiry: options.expiry ?? new ExpiryClock(options.clock) };
+  const limits = stateLimits(() => stateBytes(options.configNow()));
+  const stateMemory = new StateMemory(limits, options.clock, options.logger);
+  const holding = { ...options, stateMemory, expiry: options.expiry ?? new ExpiryClock(options.clock) };
   const nodeDirs = [holding, ...(holding.others ?? [])].map(({ dir }) => dir);
   const { directory: first, environment } = holdDirectory(holding, nodeDirs);
   const places: DirectoryPlace[] = [{ dir: first.dir, disk: holding.disk }];
@@ -123,7 +126,7 @@ export interface Holding {
 
 /** Locks the directory and creates the environment that its logs share. */
 function holdDirectory(
-  holding: Holding & { readonly expiry: ExpiryClock },
+  holding: Holding & { readonly expiry: ExpiryClock; readonly stateMemory: StateMemory },
   nodeDirs: readonly string[],
 ): { directory: LogDirectory; environment: LogEnvironment } {
   const { clock, codecs, config, configNow, dir, disk, expected, hasPeers = false, logger, random } = holding;
@@ -138,6 +141,7 @@ function holdDirectory(
     disk,
     clock,
     expiry: holding.expiry,
+    stateMemory: holding.stateMemory,
     random,
     codecs,
     syncer,

@@ -4,6 +4,8 @@ export interface Sharing<Instance> {
   readonly join: (instance: Instance) => void;
   /** The end of an instance that is going away, or null while it is in use. */
   readonly closed: (instance: Instance) => Promise<void> | null;
+  /** Resolves after its end, and never rejects. */
+  readonly ended: (instance: Instance) => Promise<void>;
 }
 
 /** Things that exist once per key: whoever opens one that is open already gets the same. */
@@ -24,10 +26,13 @@ export class SharedInstances<Instance> {
     }
     const opening = sharing.open();
     this.#open.set(key, opening);
+    const forget = (): void => void (this.#open.get(key) === opening && this.#open.delete(key));
     try {
-      return await opening;
+      const instance = await opening;
+      void sharing.ended(instance).then(forget);
+      return instance;
     } catch (error) {
-      if (this.#open.get(key) === opening) this.#open.delete(key);
+      forget();
       throw error;
     }
   }

@@ -89,6 +89,7 @@ export class Store implements MetadataAccess {
   readonly #onDemand = new OnDemandTopics();
   readonly #cancelClockChecks: Cancel;
   readonly #clockMemory: ClockMemory;
+  readonly #ended = Promise.withResolvers<void>();
   #users = 1;
   #closing: Promise<void> | null = null;
 
@@ -122,6 +123,8 @@ export class Store implements MetadataAccess {
     this.moves = this.#prepareMoves(directory);
     this.problems.add(() => directory.problems());
     this.problems.add(() => this.#topics.problems());
+    this.problems.add(() => parts.environment.stateMemory.problems());
+    parts.environment.stateMemory.track("settings", () => this.image.parts.settingBytes);
     const floor = parts.isClusterNew === true ? 0 : producerIdFloor(clock.wallMs());
     this.#producerIds = new ProducerIds(() =>
       this.controller?.allocateProducerIds() ?? plannedBlock(metadata, this.nodeId, floor));
@@ -316,6 +319,11 @@ export class Store implements MetadataAccess {
     this.#users++;
   }
 
+  /** Resolves when the stop has ended, well or not. */
+  get ended(): Promise<void> {
+    return this.#ended.promise;
+  }
+
   /** The clean stop, once the last owner has begun it. */
   get closing(): Promise<void> | null {
     return this.#closing;
@@ -330,7 +338,7 @@ export class Store implements MetadataAccess {
     this.#users--;
     if (this.#users > 0) return Promise.resolve();
     // What goes on in slices waits for timers, and these let a process end.
-    this.#closing = keepingAlive(this.#closeNow());
+    this.#closing = keepingAlive(this.#closeNow().finally(this.#ended.resolve));
     return this.#closing;
   }
 

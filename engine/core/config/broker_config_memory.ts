@@ -12,7 +12,15 @@ export const MEMORY_CONFIGS = [
     "-1",
     "Millrace only: memory for requests, responses, decompression and compaction. " +
       "-1 is a quarter of the container's or machine's memory, up to 1 GiB.",
-    { check: checkBudget },
+    { check: automaticOrAtLeast(BUDGET_BYTES_MIN) },
+  ),
+  define(
+    "state.memory.bytes",
+    "long",
+    "-1",
+    "Millrace only: memory for what clients create, such as groups, producers and schemas. " +
+      "-1 is half of the container's or machine's memory.",
+    { check: automaticOrAtLeast(MIB), update: "cluster-wide" },
   ),
   define(
     "queued.max.request.bytes",
@@ -22,9 +30,8 @@ export const MEMORY_CONFIGS = [
   ),
 ] as const;
 
-function checkBudget(value: unknown): string | null {
-  const isValid = value === -1 || (value as number) >= BUDGET_BYTES_MIN;
-  return isValid ? null : `Value must be -1, or at least ${BUDGET_BYTES_MIN}`;
+function automaticOrAtLeast(least: number): (value: unknown) => string | null {
+  return (value) => (value === -1 || (value as number) >= least ? null : `Value must be -1, or at least ${least}`);
 }
 
 export interface MemoryConfig {

@@ -36,6 +36,7 @@ export const PROBLEM_LEVELS = {
   config_not_in_force: "warn",
   metadata_stalled: "warn",
   connections_wait: "warn",
+  state_memory_full: "warn",
   replica_fetch_failed: "warn",
   replica_not_advancing: "warn",
 } as const;

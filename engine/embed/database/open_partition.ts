@@ -31,6 +31,8 @@ export interface PartitionContext {
 export class OpenPartition<Source extends SourcePartition = SourcePartition> implements IndexedPartition {
   readonly partition: Source;
   readonly machine: Machine;
+  /** Called when it is closed, as after the deletion of its topic. */
+  readonly closeListeners = new Set<() => void>();
   acknowledgedEnd = 0;
   readonly #context: PartitionContext;
   #index: KeyIndex | null = null;
@@ -108,6 +110,7 @@ export class OpenPartition<Source extends SourcePartition = SourcePartition> imp
   }
 
   async close(): Promise<void> {
+    for (const listener of this.closeListeners) listener();
     await this.#dropping?.catch(ignore); // the caller of `dropIndex` gets the error
     await this.#index?.close(true);
   }

@@ -84,9 +84,13 @@ export class ReadOnlyEngine implements Engine {
 
   /** An idle reader must not keep the owner from freeing a full disk. */
   async #sweep(): Promise<void> {
-    for (const opened of this.#partitions.values()) {
+    for (const [key, opened] of this.#partitions) {
       try {
         await opened.partition.log.closeDeletedFiles();
+        if (opened.partition.log.isGone) {
+          await this.#forget(key, opened);
+          continue;
+        }
         const deletedShare = (await opened.indexInUse?.deletedShare()) ?? 0;
         if (this.#lifetime.isStopped) return;
         if (deletedShare > DELETED_SHARE_MAX) await opened.dropIndex(false);
@@ -101,6 +105,13 @@ export class ReadOnlyEngine implements Engine {
     });
     await this.#closeDeletedEmptyLogs();
     this.#sweepLater();
+  }
+
+  /** Its followers go on polling, and so find it gone. */
+  #forget(key: string, opened: ForeignPartition): Promise<void> {
+    this.#partitions.delete(key);
+    opened.partition.log.close();
+    return opened.close();
   }
 
   /** A partition has no directory before its first record, so only the metadata shows that it was deleted. */

@@ -54,7 +54,12 @@ export class Session {
     if (reader === undefined) {
       // Node.js warns of more than ten listeners on one signal.
       const closed = new AbortController();
-      this.onClose(() => closed.abort());
+      // Whichever of the two ends first must not be kept by the other.
+      const forget = this.onClose(() => {
+        closed.abort();
+        queueMicrotask(() => target.closeListeners.delete(forget));
+      });
+      target.closeListeners.add(forget);
       this.#readers.set(target, (reader = target.newReader(closed.signal)));
     }
     return reader;

@@ -1,5 +1,8 @@
 import { assert } from "../../core/base/assert.ts";
 import { SetMap } from "../../core/base/set_map.ts";
+import { weightOf } from "../../core/base/weight.ts";
+import type { Cancel } from "../../io/clock.ts";
+import type { StateMemory } from "../../io/state_memory.ts";
 import type { RecordContext, StateMachine, StateRecord } from "../../server/coordinators/runtime/state_machine.ts";
 import { ContentIndex } from "./content_index.ts";
 import { RESERVATION_SUBJECT } from "./id_reservation.ts";
@@ -22,6 +25,9 @@ export interface SkippedRecords {
 
 const NO_VERSIONS: readonly StoredVersion[] = [];
 const SKIPPED_MAX = 10;
+/** A version's entries in the indexes. */
+const INDEXED_BYTES = 1_900;
+const SETTING_BYTES = 100;
 const decoder = new TextDecoder();
 
 /**
@@ -47,11 +53,15 @@ export class RegistryState implements StateMachine {
   /** Other registries' spellings of a key. Without a tombstone for each, compaction would bring a value back. */
   readonly #otherKeys = new SetMap<string, string>();
   readonly #onLoaded: () => void;
+  readonly #memory: StateMemory | null;
+  #untrack: Cancel | undefined;
   #highestId = 0;
   #reservedId = 0;
+  #bytes = 0;
 
-  constructor(onLoaded: () => void = () => {}) {
+  constructor(onLoaded: () => void = () => {}, memory: StateMemory | null = null) {
     this.#onLoaded = onLoaded;
+    this.#memory = memory;
   }
 
   get highestId(): number {
@@ -61,6 +71,26 @@ export class RegistryState implements StateMachine {
   /** The id of the placeholder in id_reservation.ts, or 0. */
   get reservedId(): number {
     return this.#reservedId;
+  }
+
+  /** An estimate of the memory. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** What the changes would add to `bytes`. One that replaces something counts as nothing. */
+  addedBytes(changes: readonly Change[]): number {
+    return changes.reduce((sum, change) => {
+      if (change.kind === "version") {
+        const { subject, version } = change.value;
+        const isNew = subject !== RESERVATION_SUBJECT && this.version(subject, version) === undefined;
+        return sum + (isNew ? versionBytes(change.value) : 0);
+      }
+      if (change.kind !== "config" && change.kind !== "mode") return sum;
+      const isNew =
+        change.subject !== null && !(change.kind === "mode" ? this.#modes : this.#configs).has(change.subject);
+      return sum + (isNew ? settingBytes(change.subject, change.value) : 0);
+    }, 0);
   }
 
   subjects(): Iterable<string> {
@@ -146,11 +176,13 @@ export class RegistryState implements StateMachine {
   endTransaction(): void {}
 
   loaded(): void {
+    this.#untrack = this.#memory?.track("schemas", () => this.#bytes);
     this.#onLoaded();
   }
 
   unloaded(): void {
     this.isUnloaded = true;
+    this.#untrack?.();
   }
 
   #skip(kind: "contexts" | "keyTypes", name: string | undefined): void {
@@ -172,10 +204,16 @@ export class RegistryState implements StateMachine {
         }
         return;
       case "config":
-        return setOrDelete(this.#configs, change.subject, change.value);
+        return this.#set(this.#configs, change.subject, change.value);
       case "mode":
-        return setOrDelete(this.#modes, change.subject, change.value);
+        return this.#set(this.#modes, change.subject, change.value);
     }
+  }
+
+  #set<Value>(settings: Map<string | null, Value>, subject: string | null, value: Value | null): void {
+    this.#bytes += settingBytes(subject, value) - settingBytes(subject, settings.get(subject));
+    if (value === null) settings.delete(subject);
+    else settings.set(subject, value);
   }
 
   #put(stored: StoredVersion): void {
@@ -206,6 +244,7 @@ export class RegistryState implements StateMachine {
     assert(this.withId(stored.id).has(stored) === (action === "delete"), "the id index has diverged", stored.id);
     assert(stored.id <= this.#highestId, "a stored id could be assigned again", stored.id);
     this.#byId[action](stored.id, stored);
+    this.#bytes += action === "add" ? versionBytes(stored) : -versionBytes(stored);
     this.guids[action](stored);
     this.contents[action](stored);
     for (const { subject, version } of stored.references) this.#referrers[action](`${version} ${subject}`, stored);
@@ -223,7 +262,10 @@ function placeOf(versions: readonly StoredVersion[], version: number): number {
   return low;
 }
 
-function setOrDelete<Key, Value>(map: Map<Key, Value>, key: Key, value: Value | null): void {
-  if (value === null) map.delete(key);
-  else map.set(key, value);
+function versionBytes(version: SubjectVersion): number {
+  return INDEXED_BYTES + weightOf(version);
+}
+
+function settingBytes(subject: string | null, value: unknown): number {
+  return value == null ? 0 : SETTING_BYTES + weightOf(subject) + weightOf(value);
 }

@@ -93,7 +93,9 @@ export class Broker implements Services {
   readonly replicationThrottle: ReplicationThrottle;
   readonly coldCopies: ColdCopies;
   readonly writes: ProduceQueues;
-  readonly firstBatches: FirstBatches = new FirstBatches();
+  readonly firstBatches: FirstBatches = new FirstBatches((count) => {
+    this.store.environment.stateMemory.dropped.retry_notes += count;
+  });
   readonly deletedTopics: DeletedTopics<Call>;
   readonly apis: readonly ServedApi[];
   readonly scratch = new Uint8Array(FETCH_GATHER_BYTES_MAX);
@@ -125,7 +127,7 @@ export class Broker implements Services {
     const { clock, logger } = this;
     const { config } = store;
     const slots = config.number("max.incremental.fetch.session.cache.slots");
-    this.sessions = new FetchSessionCache(slots, this.clock, this.random);
+    this.sessions = new FetchSessionCache(slots, this.clock, this.random, store.environment.stateMemory);
     this.replicationThrottle = new ReplicationThrottle(store, this.clock);
     this.coldCopies = new ColdCopies(store, this.clock);
     this.#coordinators = Coordinators.of({ ...options, clock: this.recordClock, logger: this.logger, store });

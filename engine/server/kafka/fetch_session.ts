@@ -3,6 +3,7 @@ import { eachSteps, finishNow } from "../../core/base/steps.ts";
 import type { Stepwise } from "../../core/base/steps.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
+import type { StateMemory } from "../../io/state_memory.ts";
 import type { Random } from "../../io/random.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { TOPIC_NAME_LENGTH_MAX } from "../../core/model/limits.ts";
@@ -11,6 +12,7 @@ import type { FetchSource } from "../../storage/partition/leadership.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
 import {
   FETCHED_AT_ONCE_PARTITIONS_MAX, FETCH_SESSION_IDLE_MS, FETCH_SESSION_PARTITIONS_MAX, FETCH_SESSION_STRAYS_MAX,
+  FETCH_SESSION_PARTITION_BYTES,
 } from "../net/broker_limits.ts";
 import { finishInTurns } from "./turns.ts";
 
@@ -283,11 +285,20 @@ export class FetchSessionCache {
   readonly #sessions = new Map<number, FetchSession>();
   #slots: number;
   #partitionCount = 0;
+  readonly #memory: StateMemory | null;
+  readonly #untrack: Cancel | undefined;
 
-  constructor(slots: number, clock: Clock, random: Random) {
+  constructor(slots: number, clock: Clock, random: Random, memory: StateMemory | null = null) {
     this.#slots = slots;
     this.#clock = clock;
     this.#random = random;
+    this.#memory = memory;
+    this.#untrack = memory?.track("fetch_sessions", () => FETCH_SESSION_PARTITION_BYTES * this.#partitionCount);
+  }
+
+  get #partitionsMax(): number {
+    const bytes = this.#memory?.limits.bytesOf("fetch_sessions") ?? Infinity;
+    return Math.min(FETCH_SESSION_PARTITIONS_MAX, bytes / FETCH_SESSION_PARTITION_BYTES);
   }
 
   get size(): number {
@@ -373,9 +384,9 @@ export class FetchSessionCache {
 
   /** Returns false if the session had to go. Its client begins anew, and names everything each time. */
   #keepWithinLimits(session: FetchSession): boolean {
-    if (session.isOfFollower && this.#partitionCount > FETCH_SESSION_PARTITIONS_MAX) this.#displaceConsumers(0, 0);
-    if (this.#partitionCount <= FETCH_SESSION_PARTITIONS_MAX && !session.isStray) return true;
-    this.#remove(session.id);
+    if (session.isOfFollower && this.#partitionCount > this.#partitionsMax) this.#displaceConsumers(0, 0);
+    if (this.#partitionCount <= this.#partitionsMax && !session.isStray) return true;
+    this.#evict(session.id);
     return false;
   }
 
@@ -413,7 +424,7 @@ export class FetchSessionCache {
     const wanted = request.topics.reduce((sum, topic) => sum + topic.partitions.length, 0);
     if (wanted === 0 || this.#slots === 0) return null;
     if (isOfFollower) this.#displaceConsumers(1, wanted);
-    if (this.#partitionCount + wanted > FETCH_SESSION_PARTITIONS_MAX) return null;
+    if (this.#partitionCount + wanted > this.#partitionsMax) return null;
     const now = this.#clock.monotonicMs();
     if (this.#sessions.size >= this.#slots && !this.#makeRoom(wanted, now)) return null;
     const session = draft ?? new FetchSession(this.#freeId(), usesTopicIds, now, isOfFollower);
@@ -428,8 +439,8 @@ export class FetchSessionCache {
   #displaceConsumers(sessions: number, partitions: number): void {
     for (const { id, isOfFollower } of this.#sessions.values()) {
       const hasSlot = this.#sessions.size + sessions <= this.#slots;
-      if (hasSlot && this.#partitionCount + partitions <= FETCH_SESSION_PARTITIONS_MAX) return;
-      if (!isOfFollower) this.#remove(id);
+      if (hasSlot && this.#partitionCount + partitions <= this.#partitionsMax) return;
+      if (!isOfFollower) this.#evict(id);
     }
   }
 
@@ -437,7 +448,7 @@ export class FetchSessionCache {
     const oldest = this.#sessions.values().next().value;
     assert(oldest !== undefined, "a full cache without sessions");
     if (now - oldest.usedAt > FETCH_SESSION_IDLE_MS) {
-      this.#remove(oldest.id);
+      this.#evict(oldest.id);
       return true;
     }
     let smallest: FetchSession | null = null;
@@ -447,8 +458,13 @@ export class FetchSessionCache {
       if (smallest === null || session.size < smallest.size) smallest = session;
     }
     if (smallest === null) return false;
-    this.#remove(smallest.id);
+    this.#evict(smallest.id);
     return true;
+  }
+
+  #evict(id: number): void {
+    if (this.#memory !== null) this.#memory.dropped.fetch_sessions++;
+    this.#remove(id);
   }
 
   #remove(id: number): void {
@@ -463,6 +479,7 @@ export class FetchSessionCache {
   /** The broker stops: nothing of it is to hang on partitions that go on. */
   close(): void {
     for (const id of [...this.#sessions.keys()]) this.#remove(id);
+    this.#untrack?.();
   }
 }
 

@@ -21,7 +21,12 @@ const NOTES_MAX = 20_000;
 export class FirstBatches {
   /** By producer, and then by partition and producer epoch: when the batch was refused. */
   readonly #refused = new Map<number, Map<string, MonotonicMs>>();
+  readonly #onDrop: (count: number) => void;
   #count = 0;
+
+  constructor(onDrop: (count: number) => void = () => {}) {
+    this.#onDrop = onDrop;
+  }
 
   /** The batch is one for which `isFirstBatch` holds. */
   expectRetry(topic: Topic, data: PiecedPartition, nowMs: MonotonicMs): void {
@@ -31,6 +36,7 @@ export class FirstBatches {
       const [oldest, notes] = this.#refused.entries().next().value!;
       this.#refused.delete(oldest);
       this.#count -= notes.size;
+      this.#onDrop(notes.size);
     }
     const producerId = producerOf(data);
     const notes = this.#refused.get(producerId) ?? new Map<string, MonotonicMs>();

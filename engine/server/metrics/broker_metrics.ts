@@ -10,6 +10,7 @@ import type { Exposition } from "./exposition.ts";
 import { GroupMetrics, addDeadLetters } from "./group_metrics.ts";
 import { PartitionEnds } from "../../cluster/store/partition_ends.ts";
 import { addQueues } from "./request_metrics.ts";
+import { addStateMemory } from "./state_metrics.ts";
 import { addUpkeep } from "./storage_metrics.ts";
 import { addTier } from "./tier_metrics.ts";
 import { TopicMetrics } from "./topic_metrics.ts";
@@ -42,6 +43,7 @@ export class BrokerMetrics {
     this.#addCluster(page);
     await turn.next(); // listing problems scans every log without yielding
     this.#addState(page);
+    addStateMemory(page, store.environment.stateMemory);
     addQueues(page, broker.connections());
     addUpkeep(page, store.directoryFigures());
     const one = () => new Allowance(page.withNames ? this.#ofAKindMax : 0);

@@ -86,8 +86,9 @@ export const REFUSALS_TOLD_MS = 10_000;
 /** A fetch session idle for so long may be given up for another, as in Kafka. */
 export const FETCH_SESSION_IDLE_MS = 120_000;
 
-/** Partitions over all sessions: some 200 bytes each. */
+/** Partitions over all sessions, if state.memory.bytes allows as many. */
 export const FETCH_SESSION_PARTITIONS_MAX = 500_000;
+export const FETCH_SESSION_PARTITION_BYTES = 256;
 
 /** Partitions of unknown or forbidden topics that one session takes in. Beyond it the client has none. */
 export const FETCH_SESSION_STRAYS_MAX = 32;

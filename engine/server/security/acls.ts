@@ -12,6 +12,7 @@ import type { StoredAcl } from "../../cluster/metadata/preserved.ts";
 import { allowsCidrAcls } from "../../cluster/metadata/record_versions.ts";
 import type { MetadataRecord } from "../../cluster/metadata/records.ts";
 import { AclLookup } from "./acl_lookup.ts";
+import { SettingsBudget } from "../../cluster/metadata/plans/settings_budget.ts";
 
 /** Selects ACLs. Null and ANY match everything. */
 export interface AclFilter {
@@ -41,10 +42,11 @@ export function planAclCreation(
 
 /** CreateAcls (30). Each ACL has its own result. An existing ACL succeeds without being written again. */
 export function* aclCreationSteps(
-  { image, newId }: PlanContext,
+  context: PlanContext,
   creations: readonly Acl[],
   lookup: AclLookup,
 ): Stepwise<Plan<Outcome>> {
+  const [{ image, newId }, budget] = [context, new SettingsBudget(context)];
   yield* lookup.followInSteps(image);
   const seen = new Set<Iterable<StoredAcl>>();
   const known = new Set<string>();
@@ -62,8 +64,11 @@ export function* aclCreationSteps(
     if (badHost !== null) return badHost;
     const text = aclText(acl);
     if (known.has(text)) return DONE;
+    const record = { kind: "accessControlEntry", version: 0, value: { ...fieldsOf(acl), id: newId() } } as const;
+    const full = budget.addRecords([record]);
+    if (full !== null) return full;
     known.add(text);
-    records.push({ kind: "accessControlEntry", version: 0, value: { ...fieldsOf(acl), id: newId() } });
+    records.push(record);
     return DONE;
   });
   if (records.length <= ACL_CHANGES_MAX) return { records, results };

@@ -4,6 +4,8 @@ import type { Outcome, Plan, PlanContext } from "../../cluster/metadata/plans/pl
 import { DONE, refused } from "../../cluster/metadata/plans/plan.ts";
 import { preservedRecords, storedQuotaRecord } from "../../cluster/metadata/preserved.ts";
 import type { MetadataRecord } from "../../cluster/metadata/records.ts";
+import { SettingsBudget } from "../../cluster/metadata/plans/settings_budget.ts";
+import type { SettingRecord } from "../../cluster/metadata/plans/settings_budget.ts";
 
 /** One side of who a quota is about: all of a type by default when the name is null (KIP-546). */
 export interface QuotaEntityPart {
@@ -60,9 +62,10 @@ type Entity = ReadonlyMap<string, string | null>;
 
 /** AlterClientQuotas (49). Which of them holds for whom is in quota_rules.ts. */
 export function planClientQuotas(
-  { image }: PlanContext,
+  context: PlanContext,
   alterations: readonly QuotaAlteration[],
 ): Plan<AlteredQuota> {
+  const [{ image }, budget] = [context, new SettingsBudget(context)];
   const records: MetadataRecord[] = [];
   const results = new Map<string, AlteredQuota>();
   for (const { entity: parts, ops } of alterations) {
@@ -79,15 +82,18 @@ export function planClientQuotas(
       answer(invalid(reason));
       continue;
     }
+    const changes: SettingRecord[] = [];
     for (const op of ops) {
       const before = storedQuotaRecord(image, { entity: partsOf(entity), key: op.key })?.value ?? null;
       const isChange = op.remove ? before !== null : before !== op.value;
       if (!isChange) continue;
       const { remove } = op;
       const value = { entity: partsOf(entity), key: op.key, value: remove ? 0 : op.value, remove };
-      records.push({ kind: "clientQuota", version: 0, value });
+      changes.push({ kind: "clientQuota", version: 0, value });
     }
-    answer(DONE);
+    const full = budget.addRecords(changes);
+    if (full === null) records.push(...changes);
+    answer(full ?? DONE);
   }
   return { records, results: [...results.values()] };
 }

@@ -15,6 +15,7 @@ import { DONE } from "../../cluster/metadata/plans/plan.ts";
 import { storedTokens } from "../../cluster/metadata/preserved.ts";
 import type { StoredToken } from "../../cluster/metadata/preserved.ts";
 import type { MetadataRecord } from "../../cluster/metadata/records.ts";
+import { SettingsBudget } from "../../cluster/metadata/plans/settings_budget.ts";
 
 export interface TokenSettings {
   readonly secret: string;
@@ -78,7 +79,7 @@ export function partiesOf({ owner, renewers, requester }: StoredToken): string[]
 }
 
 export function planTokenCreation(
-  { config, newId }: PlanContext,
+  context: PlanContext,
   { lifetimeMs, owner, renewers, requester }: TokenOrder,
   nowMs: number,
 ): Plan<TokenOutcome> {
@@ -86,18 +87,20 @@ export function planTokenCreation(
   if (renewers.some(({ type }) => type !== USER) || owner.type.includes(":")) {
     return refusal(ErrorCode.INVALID_PRINCIPAL_TYPE);
   }
-  const settings = tokenSettings(config);
+  const settings = tokenSettings(context.config);
   if (settings === null) return refusal(ErrorCode.DELEGATION_TOKEN_AUTH_DISABLED);
   const maxTimestamp = later(nowMs, granted(lifetimeMs, settings.lifetimeMsMax));
-  return storing({
-    tokenId: newId(),
+  const token = {
+    tokenId: context.newId(),
     owner: formatPrincipal(owner),
     requester: formatPrincipal(requester),
     renewers: renewers.map(formatPrincipal),
     issueTimestamp: nowMs,
     maxTimestamp,
     expirationTimestamp: Math.min(maxTimestamp, later(nowMs, settings.periodMsMax)),
-  });
+  };
+  const full = new SettingsBudget(context).addRecords([{ kind: "delegationToken", version: 0, value: token }]);
+  return full === null ? storing(token) : { records: [], results: [{ ...full, token: null }] };
 }
 
 export function planTokenRenewal(

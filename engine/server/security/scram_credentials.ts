@@ -6,6 +6,8 @@ import type { Outcome, Plan, PlanContext } from "../../cluster/metadata/plans/pl
 import { DONE, refused, separateDuplicates } from "../../cluster/metadata/plans/plan.ts";
 import { preservedRecords, preservedScramCredential } from "../../cluster/metadata/preserved.ts";
 import type { MetadataRecord } from "../../cluster/metadata/records.ts";
+import { SettingsBudget } from "../../cluster/metadata/plans/settings_budget.ts";
+import type { SettingRecord } from "../../cluster/metadata/plans/settings_budget.ts";
 
 export interface ScramDeletion {
   readonly name: string;
@@ -33,10 +35,11 @@ const ITERATIONS_MAX = 16_384;
 
 /** AlterUserScramCredentials (51): a user is altered once in a request, or not at all. */
 export function planScramCredentials(
-  { image }: PlanContext,
+  context: PlanContext,
   deletions: readonly ScramDeletion[],
   upsertions: readonly ScramUpsertion[],
 ): Plan<ScramResult> {
+  const [{ image }, budget] = [context, new SettingsBudget(context)];
   const results = new Map<string, Outcome>();
   const planned = new Map<string, MetadataRecord>();
   const take = (name: string, refusal: Outcome | null, record: () => MetadataRecord) => {
@@ -53,7 +56,7 @@ export function planScramCredentials(
       ({ kind: "removeUserScramCredential", version: 0, value: { name, mechanism } }));
   }
   for (const upsertion of upsertions) {
-    take(upsertion.name, upsertionRefusal(upsertion), () =>
+    take(upsertion.name, upsertionRefusal(upsertion) ?? budget.addRecords([scramRecord(upsertion)]), () =>
       scramRecord(upsertion));
   }
   return {
@@ -117,7 +120,7 @@ function userRefusal(name: string, mechanism: number): Outcome | null {
   return refused(ErrorCode.UNSUPPORTED_SASL_MECHANISM, "Unknown SCRAM mechanism");
 }
 
-export function scramRecord(upsertion: ScramUpsertion): MetadataRecord {
+export function scramRecord(upsertion: ScramUpsertion): SettingRecord {
   return { kind: "userScramCredential", version: 0, value: credentialOf(upsertion) };
 }
 

@@ -24,6 +24,7 @@ import type { ScrubSettings } from "../scrub/scrub_settings.ts";
 import { SlicedWork } from "../../io/async/sliced_work.ts";
 import type { SpaceGuard } from "./space_guard.ts";
 import { tidyLogs } from "./tidy_logs.ts";
+import { PRODUCER_BYTES } from "../producers/producer_state.ts";
 import { enforceAndTell } from "../log/logged_retention.ts";
 import { LogDamaged } from "../log/verdict.ts";
 
@@ -140,6 +141,8 @@ export class DirectoryUpkeep {
 
   constructor(options: UpkeepOptions) {
     this.#options = options;
+    options.environment.stateMemory.track("producers", () =>
+      options.logs.maybeWithProducers().reduce((sum, { producers }) => sum + PRODUCER_BYTES * producers.size, 0));
     this.#work = new SlicedWork(options.environment.clock);
   }
 
@@ -230,9 +233,9 @@ export class DirectoryUpkeep {
   }
 
   *#expireProducers(): Generator<unknown, void, undefined> {
-    const { logs } = this.#options;
+    const { environment: { stateMemory }, logs } = this.#options;
     for (const log of logs.maybeWithProducers()) {
-      yield* log.producers.expire(log.expiryMs);
+      for (const count of log.producers.expire(log.expiryMs)) yield (stateMemory.dropped.producers += count);
       if (log.isIdle) logs.idled(log);
     }
   }

@@ -29,6 +29,9 @@ export interface ProducerBatch {
 const EPOCH_BUMP_VERSION = 2;
 const PRODUCER_EPOCH_MAX = 2 ** 15 - 1;
 
+/** The memory of one producer in one log, with five remembered batches. */
+export const PRODUCER_BYTES = 500;
+
 const EXPIRED_AT_ONCE = 1024;
 
 /** Most logs never see a transaction, so their maps are this one until `own` replaces it. */
@@ -107,6 +110,10 @@ export class ProducerState {
 
   get size(): number {
     return this.#entries.size;
+  }
+
+  has(producerId: number): boolean {
+    return this.#entries.has(producerId);
   }
 
   /** The first offset that read_committed readers must not see yet, or null. */

@@ -3,6 +3,8 @@ import type { Clock } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
 import { ExpiryClock } from "../../io/expiry_clock.ts";
 import { Background } from "../../io/volume/background.ts";
+import { SILENT_LOGGER } from "../../io/logger.ts";
+import { NO_STATE_LIMITS, StateMemory } from "../../io/state_memory.ts";
 import type { Random } from "../../io/random.ts";
 import type { Codecs } from "../../core/model/compression.ts";
 import { PRODUCER_EXPIRATION_MS_DEFAULT } from "../../core/model/limits.ts";
@@ -50,6 +52,7 @@ export interface LogEnvironment {
   /** For late_retry.ts: the monotonic time up to which its rate limit is spent, and its one read in flight. */
   readonly retrySearches: { spentUntilMs: number; loading: Promise<void> | null };
   readonly stall: StallWatch;
+  readonly stateMemory: StateMemory;
   readonly suspects: Suspects;
   readonly thresholds: LogThresholds;
   /** producer.id.expiration.ms, which may change while running. */
@@ -77,6 +80,8 @@ export interface LogEnvironmentOptions {
   readonly codecs: Codecs;
   /** Shared by a node's directories. Absent: `clock` alone decides. */
   readonly expiry?: ExpiryClock;
+  /** Shared by a node's directories. Absent: no limits. */
+  readonly stateMemory?: StateMemory;
   /** Absent: one fdatasync per file. */
   readonly syncer?: Syncer;
   readonly thresholds?: Partial<LogThresholds>;
@@ -123,6 +128,7 @@ export function createLogEnvironment(options: LogEnvironmentOptions): LogEnviron
     retrySearches: { spentUntilMs: 0, loading: null },
     suspects: new Suspects(options.clock),
     stall: new StallWatch(options.disk, options.clock),
+    stateMemory: options.stateMemory ?? new StateMemory(NO_STATE_LIMITS, options.clock, SILENT_LOGGER),
     producerExpirationMs: options.producerExpirationMs ?? (() => PRODUCER_EXPIRATION_MS_DEFAULT),
     unrememberedBytesMax: options.unrememberedBytesMax ?? UNREMEMBERED_BYTES_MAX,
     unpackedBytesMax: options.unpackedBytesMax ?? UNPACKED_BYTES_MAX,

@@ -25,6 +25,9 @@ import { executeRead } from "./reads.ts";
 import type { Watcher } from "./reads.ts";
 import type { Traffic } from "./traffic.ts";
 import type { Watches } from "./watches.ts";
+import type { StateMemory } from "../../io/state_memory.ts";
+import { addedBytes } from "../tree/writes.ts";
+import type { Write } from "../wire/requests.ts";
 
 export interface SessionRules extends LoginRules {
   readonly timeoutMsMin: number;
@@ -42,6 +45,7 @@ export interface ZooHost {
   readonly proposals: Proposals;
   readonly watches: Watches<Watcher>;
   readonly traffic: Traffic;
+  readonly memory: StateMemory;
   /** The send time of the last session report that a leader accepted. */
   readonly reportedAtMs: number;
   /** Connections with a pending attach entry (by ticket), and with an attached session (by session id). */
@@ -211,8 +215,12 @@ export class ZooConnection extends Connection<ZooCall> implements Watcher {
       this.answered(call);
     } else if (op === Op.AUTH || op === Op.SASL) this.#authenticate(call, op, reader);
     else if (this.#login!.lacksSasl) this.#refuse(call, ZkError.SASL_REQUIRED);
-    else if (readWrite(op, reader) !== null) this.#write(call, op, bytes.subarray(start + 4, reader.at));
-    else this.#read(call, op, reader);
+    else {
+      const write = readWrite(op, reader);
+      if (write === null) this.#read(call, op, reader);
+      else if (this.#fits(write)) this.#write(call, op, bytes.subarray(start + 4, reader.at));
+      else this.#inTurn(call, () => responseFrame(call.xid, this.#zoo.state.zxid, ZkError.QUOTA_EXCEEDED));
+    }
     return call;
   }
 
@@ -254,6 +262,12 @@ export class ZooConnection extends Connection<ZooCall> implements Watcher {
     proposals.add(call.entry);
   }
 
+  /** Decided before the write is proposed, because the servers' memory may differ. */
+  #fits(write: Write): boolean {
+    const { memory, state } = this.#zoo;
+    return memory.admit("znodes", addedBytes(write, state.tree), write.kind === "create" ? "new" : "growth") === null;
+  }
+
   #write(call: ZooCall, op: number, bytes: Uint8Array): void {
     const {
       proposals,
@@ -287,7 +301,8 @@ export class ZooConnection extends Connection<ZooCall> implements Watcher {
       const context = { tree: state.tree, watches, watcher: this, session: this.session, identities, out: body };
       return responseFrame(call.xid, state.zxid, executeRead(read, context), body);
     });
-    if (watches.bytesOf(this) > WATCH_BYTES_MAX) this.#overLimit("its watches take too much memory");
+    const watchBytesMax = Math.min(WATCH_BYTES_MAX, this.#zoo.memory.limits.bytesOf("znodes"));
+    if (watches.bytesOf(this) > watchBytesMax) this.#overLimit("its watches take too much memory");
   }
 
   /** Authentication applies to later requests immediately, but its response keeps the request order. */

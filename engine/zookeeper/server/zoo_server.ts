@@ -22,6 +22,7 @@ import { Traffic } from "./traffic.ts";
 import { Watches } from "./watches.ts";
 import { ZooConnection } from "./zoo_connection.ts";
 import type { SessionRules, ZooHost } from "./zoo_connection.ts";
+import type { StateMemory } from "../../io/state_memory.ts";
 
 export type ClientPort = Port;
 
@@ -42,6 +43,7 @@ export interface ZooServerOptions {
   readonly logger: Logger;
   readonly state: ZnodeState;
   readonly voter: ZnodeVoter;
+  readonly memory: StateMemory;
 }
 
 const LISTENER = "ZOOKEEPER";
@@ -56,6 +58,7 @@ export class ZooServer implements ZooHost, StateListener {
   readonly rules: SessionRules;
   readonly random: Random;
   readonly state: ZnodeState;
+  readonly memory: StateMemory;
   readonly proposals: Proposals;
   readonly watches = new Watches<Watcher>();
   readonly traffic = new Traffic();
@@ -64,6 +67,7 @@ export class ZooServer implements ZooHost, StateListener {
   readonly #options: ZooServerOptions;
   readonly #server: Server<ZooConnection>;
   readonly #cancelSweep: Cancel;
+  readonly #untrack: Cancel;
   readonly #startedAtMs: number;
   #reportedAtMs = -Infinity;
   #loggedMode: ServerStatus["mode"] = null;
@@ -76,6 +80,8 @@ export class ZooServer implements ZooHost, StateListener {
     this.rules = settings;
     this.random = options.random;
     this.state = state;
+    this.memory = options.memory;
+    this.#untrack = this.memory.track("znodes", () => state.tree.bytes);
     this.proposals = new Proposals(clock, voter);
     const limits = connectionLimits(settings, -1);
     this.#server = new Server({
@@ -104,6 +110,7 @@ export class ZooServer implements ZooHost, StateListener {
   async stop(): Promise<void> {
     await this.#server.stop(STOP_RESPONSES_MS_MAX);
     this.#cancelSweep();
+    this.#untrack();
     this.proposals.stop();
   }
 

@@ -118,3 +118,10 @@ export function shownAcl(acl: Acl, identities: readonly Identity[]): Acl {
   if (permits(acl, Permission.ADMIN, identities)) return acl;
   return acl.map((entry) => (entry.scheme === "digest" ? { ...entry, id: `${entry.id.split(":", 1)[0]}:x` } : entry));
 }
+
+const ENTRY_BYTES = 100;
+
+/** Estimates the memory beyond a first, short entry. Most znodes have one such entry, and share it. */
+export function aclBytes(acl: Acl): number {
+  return Math.max(0, acl.reduce((sum, { id }) => sum + ENTRY_BYTES + id.length, 0) - 2 * ENTRY_BYTES);
+}

@@ -1,7 +1,7 @@
 import { assert } from "../../core/base/assert.ts";
 import { EventType, OPEN_ACL } from "../wire/protocol.ts";
 import type { Acl } from "../wire/protocol.ts";
-import { READABLE_ACL } from "./acl.ts";
+import { READABLE_ACL, aclBytes } from "./acl.ts";
 import { ROOT, SYSTEM_PATHS, parentOf } from "./paths.ts";
 import { newZnode } from "./znode.ts";
 import type { Znode } from "./znode.ts";
@@ -12,6 +12,9 @@ export interface TreeEvent {
   readonly path: string;
   readonly acl: Acl;
 }
+
+/** The memory of a znode without its path, data and ACL. */
+export const ZNODE_BYTES = 500;
 
 const NO_PATHS: ReadonlySet<string> = new Set();
 
@@ -32,6 +35,7 @@ export class Tree {
   readonly #nodes = new Map<string, Znode>();
   readonly #ephemerals = new Map<number, Set<string>>();
   #dataBytes = 0;
+  #aclBytes = 0;
   /** Not null within `atomically`. */
   #undo: (() => void)[] | null = null;
   /** While a snapshot is written: znodes as they were when it began. */
@@ -57,6 +61,11 @@ export class Tree {
   /** The total size of all paths and data. */
   get dataBytes(): number {
     return this.#dataBytes;
+  }
+
+  /** An estimate of the memory. */
+  get bytes(): number {
+    return this.#dataBytes + this.#aclBytes + ZNODE_BYTES * this.size;
   }
 
   get ephemeralCount(): number {
@@ -108,6 +117,7 @@ export class Tree {
 
   setAcl(node: Znode, acl: Acl): void {
     this.#willChange(node);
+    this.#aclBytes += aclBytes(acl) - aclBytes(node.acl);
     node.acl = acl;
     node.aversion = (node.aversion + 1) | 0;
   }
@@ -135,6 +145,7 @@ export class Tree {
       (parent.children ??= new Set()).add(node);
     }
     this.#nodes.set(path, node);
+    this.#aclBytes += aclBytes(node.acl);
     this.#dataBytes += path.length + (node.data?.length ?? 0);
     if (node.ttlMs !== 0) this.expiring.add(node);
     if (owner !== 0) this.#ephemerals.set(owner, (this.#ephemerals.get(owner) ?? new Set<string>()).add(path));
@@ -160,6 +171,7 @@ export class Tree {
     parent.children!.delete(node);
     if (parent.children!.size === 0) parent.children = null;
     this.#nodes.delete(path);
+    this.#aclBytes -= aclBytes(node.acl);
     this.#dataBytes -= path.length + (node.data?.length ?? 0);
     this.expiring.delete(node);
     const owned = this.#ephemerals.get(owner);

@@ -6,8 +6,9 @@ import type { JuteWriter } from "../wire/jute.ts";
 import { ANY_VERSION, Op, Permission, ZkError } from "../wire/protocol.ts";
 import type { Identity } from "../wire/protocol.ts";
 import type { Change, Create, Write } from "../wire/requests.ts";
-import { permits, storedAcl } from "./acl.ts";
+import { aclBytes, permits, storedAcl } from "./acl.ts";
 import { SYSTEM_PATHS, isValidPath, parentOf, sequenceSuffix } from "./paths.ts";
+import { ZNODE_BYTES } from "./tree.ts";
 import type { Tree } from "./tree.ts";
 import { CONTAINER, childCount, newZnode, writeStat } from "./znode.ts";
 import type { Znode } from "./znode.ts";
@@ -44,6 +45,18 @@ export function executeWrite(write: Exclude<Write, { kind: "closeSession" }>, co
     default:
       return change(write, context);
   }
+}
+
+/** About how much the write would add to `tree.bytes`. */
+export function addedBytes(write: Write, tree: Tree): number {
+  if (write.kind === "multi") return write.changes.reduce((sum, each) => sum + addedBytes(each, tree), 0);
+  if (write.kind === "closeSession") return 0;
+  const node = tree.get(write.path);
+  if (write.kind === "setAcl") return aclBytes(write.acl) - aclBytes(node?.acl ?? write.acl);
+  if (write.kind === "setData") return node === undefined ? 0 : (write.data?.length ?? 0) - (node.data?.length ?? 0);
+  // Clients make sure of a path by creating it, and expect NODE_EXISTS.
+  if (write.kind !== "create" || (node !== undefined && !SEQUENTIAL_FLAGS.includes(write.flags))) return 0;
+  return ZNODE_BYTES + write.path.length + (write.data?.length ?? 0) + aclBytes(write.acl);
 }
 
 function change(request: Change, context: WriteContext): ZkError {

@@ -51,6 +51,7 @@ export const ZkError = {
   NO_WATCHER: -121,
   RECONFIG_DISABLED: -123,
   SASL_REQUIRED: -124,
+  QUOTA_EXCEEDED: -125,
 } as const;
 export type ZkError = (typeof ZkError)[keyof typeof ZkError];
 

@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { metaOf } from "../../../engine/tools/shell/node_directory.ts";
+import { ZkError } from "../../../engine/zookeeper/wire/protocol.ts";
 import { millrace } from "../../support/cli/harness.ts";
 import { TIMEOUT_MS, killAll, machines } from "../../support/node/machines.ts";
 import type { Machine } from "../../support/node/machines.ts";
@@ -34,6 +35,30 @@ async function untilRoles(nodes: Machine[], modes: string[], voters: number): Pr
 const THREE = ["leader", "follower", "follower"];
 const connect = (node: Machine, options = {}) => ZooClient.connect(ports.get(node)!, options);
 let first: ZooClient;
+
+test(
+  "znodes are refused at their share of state.memory.bytes, until some are deleted or shrink",
+  async () => {
+    const [node, port] = [machine(), freePort()];
+    writeFileSync(`${node.dir}.properties`, "state.memory.bytes=1048576\n");
+    await node.start("--zookeeper-port", String(port), "--config", `${node.dir}.properties`);
+    await eventually(
+      () => fourLetters(port, "mntr"),
+      (text) => text.includes("zk_server_state"),
+    );
+    const client = await ZooClient.connect(port, {});
+    const large = new Uint8Array(50_000);
+    const errorOf = async (reply: Promise<{ error: number }>): Promise<number> => (await reply).error;
+    const errors: number[] = [];
+    for (const path of ["/a", "/b", "/c", "/a"]) errors.push(await errorOf(client.create(path, large)));
+    expect(errors).toEqual([ZkError.OK, ZkError.OK, ZkError.QUOTA_EXCEEDED, ZkError.NODE_EXISTS]);
+    expect(await errorOf(client.set("/a", new Uint8Array(100_000)))).toBe(ZkError.QUOTA_EXCEEDED);
+    expect([await errorOf(client.set("/a", "")), await errorOf(client.create("/c", large))]).toEqual([0, 0]);
+    client.drop();
+    expect(await node.program!.stop()).toBe(0);
+  },
+  TIMEOUT_MS,
+);
 
 test(
   "without the flag no folder is made, and a start that is refused leaves none",

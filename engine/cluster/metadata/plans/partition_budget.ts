@@ -2,11 +2,15 @@ import { ConfigSource } from "../../../core/config/config_definition.ts";
 import { stateKeptIn } from "../../../core/config/internal_topic_config.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { configsOfBroker } from "../configs/broker_configs.ts";
+import { stateBytes } from "../../../io/memory_budget.ts";
 import type { MetadataImage, PartitionImage } from "../image.ts";
 import { Refusal } from "./plan.ts";
 import type { PlanContext } from "./plan.ts";
 
 const REPLICAS_CONFIG = "max.broker.partitions";
+/** The defaults allow one for so many bytes of state.memory.bytes. */
+const PARTITION_BYTES = 1024;
+const REPLICA_BYTES = 16 * 1024;
 
 /**
  * PartitionBudget: what one request may still add within max.partitions and max.broker.partitions. Only additions are
@@ -25,10 +29,15 @@ export class PartitionBudget {
 
   constructor({ config, image }: Pick<PlanContext, "config" | "image">) {
     this.#image = image;
-    this.#partitionsMax = config.number("max.partitions");
+    const fitting = (bytes: number): number => Math.floor(stateBytes(config) / bytes);
+    const partitionsFitting = config.isSetAnywhere("max.partitions") ? Infinity : fitting(PARTITION_BYTES);
+    this.#partitionsMax = Math.min(config.number("max.partitions"), partitionsFitting);
     // The controller's own broker may have a value that is not meant for the others.
     const forAll = config.synonyms([REPLICAS_CONFIG]).find(({ source }) => source !== ConfigSource.DYNAMIC_BROKER);
-    this.#replicasMax = Number(forAll!.value);
+    // A controller that is no broker knows nothing of the brokers' memory.
+    const followsMemory =
+      forAll!.source === ConfigSource.DEFAULT && config.effectiveText("process.roles") !== "controller";
+    this.#replicasMax = Math.min(Number(forAll!.value), followsMemory ? fitting(REPLICA_BYTES) : Infinity);
   }
 
   /** Negative if the broker is beyond its limit. */

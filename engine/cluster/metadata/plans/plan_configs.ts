@@ -24,6 +24,7 @@ import type { MetadataRecord } from "../records.ts";
 import { securityChangesRefusal } from "../security_changes.ts";
 import { configRecord, isOfOneTopic, ownTopicConfigs, topicConfigRecord } from "../configs/topic_configs.ts";
 import { tieringRefusal } from "../../../core/config/tiering_config.ts";
+import { SettingsBudget } from "./settings_budget.ts";
 
 /** Operations of IncrementalAlterConfigs (KIP-339). */
 export const AlterOperation = { SET: 0, DELETE: 1, APPEND: 2, SUBTRACT: 3 } as const;
@@ -148,6 +149,7 @@ function* planEach<Resource extends IncrementalAlteration | FullAlteration>(
   read: ReadChanges<Resource>,
 ): Steps<AlteredResource> {
   const brokers = new Map<string, Values>();
+  const budget = new SettingsBudget(context);
   const { unique } = separateDuplicates(resources.map(resourceKey));
   for (const resource of resources) {
     const { resourceType, resourceName } = resource;
@@ -159,7 +161,7 @@ function* planEach<Resource extends IncrementalAlteration | FullAlteration>(
       const names = resource.configs.map((config) => config.name);
       if (new Set(names).size !== names.length) throw invalid("Error due to duplicate config keys");
       const target = { resourceType, resourceName, values: valuesOf(context, resource), brokers };
-      return planChanges(context, target, read(resource, target));
+      return planChanges(context, target, read(resource, target), budget);
     });
     const results = [{ resourceType, resourceName, ...("refusal" in planned ? planned.refusal : DONE) }];
     yield* withResults("value" in planned ? planned.value : [], results);
@@ -192,12 +194,14 @@ function valuesOf({ image, config }: PlanContext, { resourceType, resourceName }
   }
 }
 
-function planChanges(context: PlanContext, target: Target, changes: Changes): Steps {
+function planChanges(context: PlanContext, target: Target, changes: Changes, budget: SettingsBudget): Steps {
   const after = new Map(target.values);
   for (const [name, value] of changes) {
     if (value === null) after.delete(name);
     else after.set(name, value);
   }
+  const full = budget.setConfigs({ type: target.resourceType, name: target.resourceName, values: after });
+  if (full !== null) throw new Refusal(full.errorCode, full.errorMessage);
   const records = plannedRecords(context, target, changes, after);
   if (context.validatesOnly === true) return [];
   const { resourceName, resourceType } = target;

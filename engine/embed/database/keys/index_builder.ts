@@ -77,7 +77,7 @@ export class IndexBuilder {
     await Promise.all([this.#catchingUp?.catch(ignore), this.#rebuilding]);
     await this.#discarding;
     if (keepsFiles && this.#files.isWritable) this.state?.flushAtClose();
-    await this.#state?.runs.close();
+    await this.#state?.close();
   }
 
   async #pass(): Promise<void> {
@@ -153,9 +153,9 @@ export class IndexBuilder {
     state.runs.save();
   }
 
-  #discard({ runs }: IndexState): void {
-    runs.isSaved = false;
-    this.#discarding = Promise.all([this.#discarding, runs.close()]).then(() => this.#state?.runs.save());
+  #discard(state: IndexState): void {
+    state.runs.isSaved = false;
+    this.#discarding = Promise.all([this.#discarding, state.close()]).then(() => this.#state?.runs.save());
   }
 
   #stateOf(checkpoint: Checkpoint): IndexState {

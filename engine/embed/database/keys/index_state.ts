@@ -11,6 +11,7 @@ import { KeyCursor } from "./key_cursor.ts";
 import { keyPage } from "./key_pages.ts";
 import type { KeyPage } from "./key_pages.ts";
 import { Memtable } from "./memtable.ts";
+import { MEMTABLES } from "./memtable_budget.ts";
 import type { RecordLocation } from "./record_location.ts";
 import { RunList } from "./run_list.ts";
 import type { IndexParts } from "./run_list.ts";
@@ -18,6 +19,7 @@ import { VacantRanges } from "./vacant_ranges.ts";
 
 /** These bound the memory of a partition, the pause of a flush, and what a restart has to index again. */
 const MEMTABLE_RECORDS = 16_384;
+const MEMTABLE_RECORD_BYTES = 128;
 const MEMTABLE_KEY_BYTES = 1 << 20;
 const UNSAVED_LOG_BYTES = 16 << 20;
 /** At a close, a smaller backlog is already worth a run. */
@@ -73,6 +75,15 @@ export class IndexState {
 
   flushAtClose(): void {
     if (!this.#isInsideBatch) this.#flushFrom(CLOSING_SHARE);
+  }
+
+  flushEarly(): void {
+    if (!this.#isInsideBatch) this.#flushFrom(0);
+  }
+
+  close(): Promise<void> {
+    MEMTABLES.hold(this, 0);
+    return this.runs.close();
   }
 
   /** The log has deleted the records before `offset`, perhaps before they were indexed. */
@@ -138,7 +149,8 @@ export class IndexState {
       keyBytes / MEMTABLE_KEY_BYTES,
       this.#unsavedBytes / UNSAVED_LOG_BYTES,
     );
-    if (fill < share) return;
+    if (fill < share) return MEMTABLES.hold(this, MEMTABLE_RECORD_BYTES * count + keyBytes);
+    MEMTABLES.hold(this, 0);
     this.runs.flush(this.#memtable, this.#lastBatch);
     this.#memtable = new Memtable();
     this.#unsavedBytes = 0;

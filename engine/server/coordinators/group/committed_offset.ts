@@ -50,6 +50,13 @@ export function asPosition(offset: NewOffset): NewOffset {
   };
 }
 
+const OFFSET_BYTES = 150;
+
+/** Estimates its memory. */
+export function offsetBytes({ metadata }: { readonly metadata: string | null }): number {
+  return OFFSET_BYTES + (metadata?.length ?? 0);
+}
+
 /** `offset` null: a tombstone. */
 export function offsetRecord(
   group: string,

@@ -65,6 +65,8 @@ export interface GroupContext {
   readonly groups: Map<string, Group>;
   config(): BrokerConfig;
   image(): MetadataImage;
+  /** After a change that no record has made. */
+  changed(groupId: string): void;
   /** See Shard.write. */
   write(records: readonly StateRecord[]): Promise<void>;
   /** Topics appeared, grew or went. Until the state is unloaded, or cancelled. */

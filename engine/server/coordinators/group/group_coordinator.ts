@@ -27,6 +27,7 @@ import type {
   HeartbeatAnswer as ConsumerHeartbeatAnswer,
   HeartbeatRequest as ConsumerHeartbeatRequest,
 } from "./consumer/heartbeat.ts";
+import { JOIN_EPOCH } from "./consumer/member.ts";
 import { GroupShard } from "./group_shard.ts";
 import { describeShareGroup } from "./share/share_describe.ts";
 import type { ShareDescription } from "./share/share_describe.ts";
@@ -167,6 +168,7 @@ export class GroupCoordinator {
       sessionTimeoutMs > config.number("group.max.session.timeout.ms")
     ) return ErrorCode.INVALID_SESSION_TIMEOUT;
     return this.#inShard(groupId, ({ state }) => {
+      if (request.memberId === "") state.admitMember(request);
       const present = state.consumer.find(groupId);
       // An empty one becomes a classic group.
       if (present === null || present.isEmpty) return state.classic.join(request);
@@ -205,7 +207,7 @@ export class GroupCoordinator {
 
   /** ConsumerGroupHeartbeat; a refusal comes with a sentence. */
   consumerHeartbeat(request: ConsumerHeartbeatRequest): Promise<ConsumerHeartbeatAnswer | KafkaError> {
-    return this.#orRefusal(request.groupId, ({ state }) => state.consumer.heartbeat(request));
+    return this.#heartbeat(request, (state) => state.consumer.heartbeat(request));
   }
 
   /** ConsumerGroupDescribe: GROUP_ID_NOT_FOUND also for a group of another protocol. */
@@ -223,7 +225,7 @@ export class GroupCoordinator {
 
   /** ShareGroupHeartbeat; a refusal comes with a sentence. */
   shareHeartbeat(request: ShareHeartbeatRequest): Promise<ShareHeartbeatAnswer | KafkaError> {
-    return this.#orRefusal(request.groupId, ({ state }) => state.share.heartbeat(request));
+    return this.#heartbeat(request, (state) => state.share.heartbeat(request));
   }
 
   /** ShareGroupDescribe: GROUP_ID_NOT_FOUND also for a group of another protocol. */
@@ -256,8 +258,10 @@ export class GroupCoordinator {
     asked: readonly NewOffsets[],
   ): Promise<readonly AlteredTopic[] | KafkaError> {
     if (groupId === "") return new KafkaError(ErrorCode.INVALID_GROUP_ID, "The group id is empty.");
-    return this.#orRefusal(groupId, ({ state: { groups, share } }) =>
-      alterShareOffsets(share, groupId, groups.has(groupId), asked, this.#options.store.image));
+    return this.#orRefusal(groupId, ({ state }) => {
+      state.admitGroup(groupId);
+      return alterShareOffsets(state.share, groupId, state.groups.has(groupId), asked, this.#options.store.image);
+    });
   }
 
   async deleteShareOffsets(
@@ -273,7 +277,7 @@ export class GroupCoordinator {
 
   /** StreamsGroupHeartbeat; a refusal comes with a sentence. */
   streamsHeartbeat(request: StreamsHeartbeatRequest): Promise<StreamsHeartbeatResult | KafkaError> {
-    return this.#orRefusal(request.groupId, ({ state }) => state.streams.heartbeat(request));
+    return this.#heartbeat(request, (state) => state.streams.heartbeat(request));
   }
 
   /** StreamsGroupDescribe: GROUP_ID_NOT_FOUND also for a group of another protocol. */
@@ -324,6 +328,7 @@ export class GroupCoordinator {
       });
       if (typeof plan === "number") return plan;
       this.#keepAlive(shard.state, commit);
+      if (plan.records.length > 0) shard.state.admitOffsets(commit);
       await shard.state.write(plan.records, producer ?? undefined);
       return plan.errorCodes;
     });
@@ -444,6 +449,16 @@ export class GroupCoordinator {
     const [refusal] = (await share.deleteStates(group, topics)).values();
     if (refusal !== undefined) return refusal.errorCode;
     return share.find(groupId)?.judgeDelete() ?? ErrorCode.GROUP_ID_NOT_FOUND;
+  }
+
+  #heartbeat<Result>(
+    request: { readonly groupId: string; readonly memberEpoch: number },
+    work: (state: GroupShard) => Promise<Result>,
+  ): Promise<Result | KafkaError> {
+    return this.#orRefusal(request.groupId, ({ state }) => {
+      if (request.memberEpoch === JOIN_EPOCH) state.admitMember(request);
+      return work(state);
+    });
   }
 
   /** As below, with a sentence. */

@@ -49,6 +49,8 @@ export class GroupHost<G extends Group, T extends TransientState> {
     const group = this.find(groupId);
     return group === null ? [] : this.#protocol.topicsOf(group);
   });
+  /** The groups that have lost a member in the current write. */
+  readonly #shrunk = new Set<string>();
   #isUnloaded = false;
 
   constructor(context: GroupContext, protocol: GroupProtocol<G, T>) {
@@ -117,11 +119,12 @@ export class GroupHost<G extends Group, T extends TransientState> {
     if (value !== null) return present ?? this.#create(groupId);
     if (present === null || subject === null) return present;
     if (subject !== "group") {
-      this.#transients.get(groupId)?.stopTimersOf(subject.memberId);
+      const transient = this.#transients.get(groupId);
+      transient?.stopTimersOf(subject.memberId);
+      if (transient !== undefined) this.#shrunk.add(groupId);
       return present;
     }
-    this.#transients.get(groupId)?.stop();
-    this.#transients.delete(groupId);
+    this.#dropTransient(groupId);
     this.#subscribers.remove(groupId);
     this.#context.groups.delete(groupId);
     return null;
@@ -130,7 +133,11 @@ export class GroupHost<G extends Group, T extends TransientState> {
   /** The records are replayed when this returns, and committed when it resolves. */
   async write(records: readonly StateRecord[]): Promise<void> {
     try {
-      await this.#context.write(records);
+      const written = this.#context.write(records);
+      // An empty group may stay for a week.
+      for (const groupId of this.#shrunk) if (this.find(groupId)?.isEmpty === true) this.#dropTransient(groupId);
+      this.#shrunk.clear();
+      await written;
     } catch (error) {
       if (!(error instanceof KafkaError) || error.errorCode !== ErrorCode.MESSAGE_TOO_LARGE) throw error;
       throw new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, "The group is too large to be stored.", error);
@@ -151,6 +158,11 @@ export class GroupHost<G extends Group, T extends TransientState> {
     this.#isUnloaded = true;
     releaseGroups(this.#context.clock, [...this.#transients.values()], (transient) => transient.stop());
     this.#transients.clear();
+  }
+
+  #dropTransient(groupId: string): void {
+    this.#transients.get(groupId)?.stop();
+    this.#transients.delete(groupId);
   }
 
   #create(groupId: string): G {

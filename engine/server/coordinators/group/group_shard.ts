@@ -8,6 +8,7 @@ import type { RecordWalk } from "../runtime/bulk_writes.ts";
 import type { Cancel, Clock } from "../../../io/clock.ts";
 import type { Logger } from "../../../io/logger.ts";
 import type { Random } from "../../../io/random.ts";
+import type { StateMemory } from "../../../io/state_memory.ts";
 import type { MetadataImage } from "../../../cluster/metadata/image.ts";
 import type { ImageDelta } from "../../../cluster/metadata/image_delta.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
@@ -15,12 +16,14 @@ import { KafkaError } from "../../../core/model/errors.ts";
 import type { Store } from "../../../cluster/store/store.ts";
 import { WireError } from "../../../core/wire/wire_error.ts";
 import { ClassicGroups } from "./classic/classic_groups.ts";
-import { offsetOfLegacyRecord, offsetOfRecord } from "./committed_offset.ts";
+import { offsetBytes, offsetOfLegacyRecord, offsetOfRecord } from "./committed_offset.ts";
 import type { CommittedOffset } from "./committed_offset.ts";
 import { ConsumerGroups } from "./consumer/consumer_groups.ts";
 import type { Group, GroupContext } from "./group.ts";
 import { replayForLine } from "./group_lines.ts";
 import { isShareRecord, isStreamsRecord, parseGroupRecord } from "./group_records.ts";
+import { GroupWeights, newGroupBytes, newMemberBytes } from "./group_weights.ts";
+import type { OffsetCommit } from "./offset_commit.ts";
 import { OffsetStore } from "./offset_store.ts";
 import { ShareGroups } from "./share/share_groups.ts";
 import type { ShareStates } from "./share/share_states.ts";
@@ -70,6 +73,8 @@ export class GroupShard implements StateMachine, GroupContext {
   readonly #store: Store;
   readonly #shard: Shard<GroupShard>;
   readonly #cancels = new Set<Cancel>();
+  readonly #weights = new GroupWeights(this.groups);
+  readonly #memory: StateMemory;
   #isRunning = false;
   /** Behind the last record that was replayed. */
   #endOffset = 0;
@@ -85,6 +90,7 @@ export class GroupShard implements StateMachine, GroupContext {
     this.share = new ShareGroups(this, parts.shareStates ?? null, shard.turn);
     this.streams = new StreamsGroups(this, (topics) =>
       parts.store.createTopics(topics, { validateOnly: false }));
+    this.#memory = parts.store.environment.stateMemory;
   }
 
   // StateMachine
@@ -108,9 +114,9 @@ export class GroupShard implements StateMachine, GroupContext {
           if (isShareRecord(parsed)) return this.share.replay(parsed);
           return isStreamsRecord(parsed) ? this.streams.replay(parsed) : this.consumer.replay(parsed);
         };
-        if (!this.#isRunning) return replay();
-        const line = replayForLine(this.groups, parsed, replay);
-        if (line !== null) this.logger.info(line);
+        const line = this.#isRunning ? replayForLine(this.groups, parsed, replay) : void replay();
+        if (line != null) this.logger.info(line);
+        this.changed("groupId" in parsed.key ? parsed.key.groupId : parsed.key.group);
       }
     }
   }
@@ -121,6 +127,8 @@ export class GroupShard implements StateMachine, GroupContext {
 
   loaded(): void {
     this.#isRunning = true;
+    this.#cancels.add(this.#memory.track("groups", () => this.#weights.groupBytes + this.offsets.bytes));
+    this.#cancels.add(this.#memory.track("members", () => this.#weights.memberBytes));
     this.classic.loaded();
     this.consumer.loaded();
     this.share.loaded();
@@ -167,11 +175,44 @@ export class GroupShard implements StateMachine, GroupContext {
       this.offsets.remove(group, topic, partition);
       return;
     }
-    if (!this.groups.has(group)) this.classic.ensureSimple(group); // G2
-    this.offsets.put(group, topic, partition, offset, producerId);
+    const { groupId } = this.classic.ensureSimple(group); // G2
+    // Each record brings its own copies of these strings.
+    const known = this.image().topic(topic);
+    const shared = known?.id === offset.topicId ? { ...offset, topicId: known.id } : offset;
+    this.offsets.put(groupId, known?.name ?? topic, partition, shared, producerId);
+  }
+
+  // Memory: these throw POLICY_VIOLATION at a limit.
+
+  admitGroup(groupId: string): void {
+    if (!this.groups.has(groupId)) throwIf(this.#memory.admit("groups", newGroupBytes(groupId)));
+  }
+
+  /** For a request that may add a member, and its group. */
+  admitMember(request: { readonly groupId: string }): void {
+    this.admitGroup(request.groupId);
+    const addition = this.groups.has(request.groupId) ? "growth" : "new";
+    throwIf(this.#memory.admit("members", newMemberBytes(request), addition));
+  }
+
+  /** An offset that replaces one is refused only for much longer metadata, so consumers go on beyond the limit. */
+  admitOffsets({ groupId, topics }: OffsetCommit): void {
+    const isNew = !this.groups.has(groupId);
+    let bytes = isNew ? newGroupBytes(groupId) : 0;
+    for (const { name, partitions } of topics) {
+      for (const wanted of partitions) {
+        const before = this.offsets.get(groupId, name, wanted.partition);
+        if (before === undefined || offsetBytes(wanted) > 2 * offsetBytes(before)) bytes += offsetBytes(wanted);
+      }
+    }
+    throwIf(this.#memory.admit("groups", bytes, isNew ? "new" : "growth"));
   }
 
   // GroupContext
+
+  changed(groupId: string): void {
+    this.#weights.changed(groupId);
+  }
 
   config(): ReturnType<GroupContext["config"]> {
     return this.#store.config;
@@ -239,12 +280,14 @@ export class GroupShard implements StateMachine, GroupContext {
       if (expiry.tombstones.length > 0) {
         const fields = { group: groupId, count: expiry.tombstones.length };
         this.logger.info("committed offsets expired: offsets.retention.minutes have passed", fields);
+        this.#memory.dropped.offsets += expiry.tombstones.length;
       }
       // One by one: a group may have more than a call takes arguments.
       for (const tombstone of expiry.tombstones) tombstones.push(tombstone);
       // A share group keeps its place elsewhere, and for ever.
       if (expiry.isEverythingGone && group.isEmpty && group.type !== "share") {
         for (const tombstone of group.tombstones()) tombstones.push(tombstone);
+        this.#memory.dropped.groups++;
       }
       if (!turn.isOver) continue;
       // What was planned is carried out before anything else can happen to those groups.
@@ -264,4 +307,8 @@ export class GroupShard implements StateMachine, GroupContext {
       this.logger.error(failure, { partition: this.#shard.index, reason: error.message });
     });
   }
+}
+
+function throwIf(refusal: KafkaError | null): void {
+  if (refusal !== null) throw refusal;
 }

@@ -1,3 +1,4 @@
+import { SparseMap } from "../../../core/base/sparse_map.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { LEAVE_EPOCH } from "./consumer/member.ts";
 
@@ -24,8 +25,8 @@ export interface HeartbeatMember {
  */
 export abstract class HeartbeatGroup<Member extends HeartbeatMember, Target> {
   readonly groupId: string;
-  readonly #members = new Map<string, Member>();
-  readonly #targets = new Map<string, Target>();
+  readonly #members = new SparseMap<string, Member>();
+  readonly #targets = new SparseMap<string, Target>();
   #epoch = FIRST_EPOCH;
   #metadataHash = 0;
   #targetEpoch = FIRST_EPOCH;
@@ -62,19 +63,19 @@ export abstract class HeartbeatGroup<Member extends HeartbeatMember, Target> {
   }
 
   get members(): ReadonlyMap<string, Member> {
-    return this.#members;
+    return this.#members.entries;
   }
 
   get targets(): ReadonlyMap<string, Target> {
-    return this.#targets;
+    return this.#targets.entries;
   }
 
   get memberCount(): number {
-    return this.#members.size;
+    return this.members.size;
   }
 
   get isEmpty(): boolean {
-    return this.#members.size === 0;
+    return this.members.size === 0;
   }
 
   member(memberId: string): Member | null {

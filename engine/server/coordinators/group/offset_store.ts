@@ -3,9 +3,11 @@ import { ZERO_UUID } from "../../../core/base/uuid.ts";
 import type { StateRecord } from "../runtime/state_machine.ts";
 import { NO_PRODUCER_ID } from "../../../core/model/record_batch.ts";
 import type { CommittedOffset } from "./committed_offset.ts";
-import { NO_EXPIRY, isPosition, offsetRecord } from "./committed_offset.ts";
+import { NO_EXPIRY, isPosition, offsetBytes, offsetRecord } from "./committed_offset.ts";
 import type { Group } from "./group.ts";
 import { OffsetMap } from "./offset_map.ts";
+
+const PRODUCER_SET_BYTES = 250;
 
 /** A topic that is no more. */
 export interface DeletedTopic {
@@ -36,10 +38,10 @@ export interface Expiry {
  * Owner: a GroupShard, which replays. Pure: no IO, no clock. Errors: none.
  */
 export class OffsetStore {
-  readonly #committed = new OffsetMap<CommittedOffset>();
+  readonly #committed = new OffsetMap<CommittedOffset>(offsetBytes);
   readonly #pending = new Map<number, OffsetMap<CommittedOffset>>();
   /** Producers whose open transactions hold an offset of the partition. */
-  readonly #open = new OffsetMap<Set<number>>();
+  readonly #open = new OffsetMap<Set<number>>(() => PRODUCER_SET_BYTES);
 
   // Replay
 
@@ -49,7 +51,7 @@ export class OffsetStore {
       return;
     }
     let pending = this.#pending.get(producerId);
-    if (pending === undefined) this.#pending.set(producerId, pending = new OffsetMap());
+    if (pending === undefined) this.#pending.set(producerId, pending = new OffsetMap<CommittedOffset>(offsetBytes));
     pending.set(group, topic, partition, offset);
     const producers = this.#open.get(group, topic, partition);
     if (producers === undefined) this.#open.set(group, topic, partition, new Set([producerId]));
@@ -84,6 +86,11 @@ export class OffsetStore {
   }
 
   // Questions
+
+  /** An estimate of the memory. */
+  get bytes(): number {
+    return this.#pending.values().reduce((sum, { bytes }) => sum + bytes, this.#committed.bytes + this.#open.bytes);
+  }
 
   get(group: string, topic: string, partition: number): CommittedOffset | undefined {
     return this.#committed.get(group, topic, partition);
@@ -130,7 +137,7 @@ export class OffsetStore {
         const committed = offsets.ofGroup(group)!;
         for (const name of (committed.size < deleted.size ? committed : deleted).keys()) {
           const id = deleted.get(name)?.id;
-          for (const [partition, { recordOffset, topicId }] of (id && offsets.ofTopic(group, name)) ?? []) {
+          for (const [, partition, { recordOffset, topicId }] of (id && offsets.entriesOf(group, name)) ?? []) {
             if (recordOffset >= endOffset || (topicId !== ZERO_UUID && topicId !== id)) continue;
             yield offsetRecord(group, name, partition, null);
           }

@@ -45,7 +45,7 @@ export class SubscriberIndex {
   #index(groupId: string): void {
     this.remove(groupId);
     const topics = [...this.#topicsOf(groupId)];
-    this.#topicsByGroup.set(groupId, topics);
+    if (topics.length > 0) this.#topicsByGroup.set(groupId, topics);
     for (const topic of topics) this.#groupsByTopic.add(topic, groupId);
   }
 }

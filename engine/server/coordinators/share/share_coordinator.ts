@@ -48,6 +48,7 @@ export class ShareCoordinator {
     const settings = {
       clock,
       logger,
+      memory: store.environment.stateMemory,
       image: () => store.image,
       updatesPerSnapshot: () => store.config.number("share.coordinator.snapshot.update.records.per.snapshot"),
       coldSnapshotMs: () => store.config.number("share.coordinator.cold.partition.snapshot.interval.ms"),

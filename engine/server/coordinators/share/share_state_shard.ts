@@ -4,7 +4,8 @@ import { writeInTurns } from "../runtime/bulk_writes.ts";
 import type { RecordWalk } from "../runtime/bulk_writes.ts";
 import type { Shard } from "../runtime/shard.ts";
 import type { RecordContext, StateMachine, StateRecord } from "../runtime/state_machine.ts";
-import type { Clock } from "../../../io/clock.ts";
+import type { StateMemory } from "../../../io/state_memory.ts";
+import type { Cancel, Clock } from "../../../io/clock.ts";
 import type { Logger } from "../../../io/logger.ts";
 import type { MetadataImage } from "../../../cluster/metadata/image.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
@@ -38,9 +39,18 @@ export interface Refusal {
 export interface ShardSettings {
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly memory: StateMemory;
   image(): MetadataImage;
   updatesPerSnapshot(): number;
   coldSnapshotMs(): number;
+}
+
+const SLOT_BYTES = 500;
+const SPAN_BYTES = 72;
+
+/** Estimates the memory. The group's id is in the key, and in its text. */
+function slotBytes(slot: Pick<Slot, "key" | "state"> | undefined): number {
+  return slot === undefined ? 0 : SLOT_BYTES + 2 * slot.key.groupId.length + SPAN_BYTES * slot.state.spans.length;
 }
 
 interface Slot {
@@ -72,6 +82,8 @@ export class ShareStateShard implements StateMachine {
   /** The keys of `#slots`. */
   readonly #byTopic = new SetMap<Uuid, string>();
   #lastTombstone = 0;
+  #bytes = 0;
+  #untrack: Cancel = () => {};
 
   constructor(shard: Shard<ShareStateShard>, settings: ShardSettings) {
     this.#shard = shard;
@@ -99,6 +111,12 @@ export class ShareStateShard implements StateMachine {
     const parsed = this.#parse(record, offset);
     if (parsed === null) return;
     const text = shareKeyText(parsed.key);
+    this.#bytes -= slotBytes(this.#slots.get(text));
+    this.#apply(parsed, text, offset);
+    this.#bytes += slotBytes(this.#slots.get(text));
+  }
+
+  #apply(parsed: ShareRecord, text: string, offset: number): void {
     const slot = this.#slots.get(text);
     if (slot === undefined) this.#byTopic.add(parsed.key.topicId, text);
     if (parsed.kind === "snapshot") {
@@ -129,12 +147,15 @@ export class ShareStateShard implements StateMachine {
   endTransaction(): void {}
 
   loaded(): void {
+    this.#untrack = this.#settings.memory.track("share_partitions", () => this.#bytes);
     const tombstones = this.#slots.values().map(({ key }) => (this.#isTopic(key.topicId) ? null : stateTombstone(key)));
     // A failure unloads the shard, which is told where it happens.
     writeInTurns(this.#shard, tombstones).catch(() => {});
   }
 
-  unloaded(): void {}
+  unloaded(): void {
+    this.#untrack();
+  }
 
   // Plans: the records that do what is asked, or why it is not done.
 
@@ -146,6 +167,9 @@ export class ShareStateShard implements StateMachine {
     if (refusal !== null) return refusal;
     // A group coordinator repeats this request after a failover, when members may have consumed already.
     if (startOffset === UNINITIALIZED && known?.stateEpoch === stateEpoch) return [];
+    const addedBytes = known === null ? slotBytes({ key, state: NOTHING }) : 0;
+    const full = this.#settings.memory.admit("share_partitions", addedBytes);
+    if (full !== null) return { errorCode: full.errorCode, message: full.message };
     const nowMs = this.#settings.clock.wallMs();
     return [snapshotRecord(key, {
       snapshotEpoch: known === null ? 0 : known.snapshotEpoch + 1,

@@ -30,6 +30,11 @@ export class LateRequests {
   readonly #coordinatedSince = new Map<number, MonotonicMs>();
   /** By partition of `__consumer_offsets`. */
   readonly #groupsCoordinatedSince = new Map<number, MonotonicMs>();
+  readonly #onDrop: () => void;
+
+  constructor(onDrop: () => void = () => {}) {
+    this.#onDrop = onDrop;
+  }
 
   /** The retry may have gone to another leader or coordinator, which this broker does not see. */
   followLeadership(store: Store, clock: Clock): Cancel {
@@ -69,7 +74,9 @@ export class LateRequests {
     if (openedAt < (this.#newest.get(key) ?? -Infinity)) return true;
     this.#newest.delete(key);
     this.#newest.set(key, openedAt);
-    if (this.#newest.size > REMEMBERED_MAX) this.#newest.delete(this.#newest.keys().next().value!);
+    if (this.#newest.size <= REMEMBERED_MAX) return false;
+    this.#newest.delete(this.#newest.keys().next().value!);
+    this.#onDrop();
     return false;
   }
 }

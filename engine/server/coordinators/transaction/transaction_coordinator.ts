@@ -16,7 +16,7 @@ import type { ListFilter } from "./list_filter.ts";
 import { isTimedOut } from "./transaction.ts";
 import { confirmAt, writeMarkersAt } from "./peer_requests.ts";
 import type { TopicPartition, Transaction } from "./transaction.ts";
-import { TransactionShard } from "./transaction_shard.ts";
+import { TransactionShard, transactionBytes } from "./transaction_shard.ts";
 import type { Entry, ShardTools } from "./transaction_shard.ts";
 import { TransactionState } from "./transaction_state.ts";
 import {
@@ -90,7 +90,7 @@ const LISTED_PER_LOOK = 256;
  * Owner: the broker.
  */
 export class TransactionCoordinator {
-  readonly lateRequests = new LateRequests();
+  readonly lateRequests = new LateRequests(() => this.#options.store.environment.stateMemory.dropped.retry_notes++);
   readonly #options: TransactionCoordinatorOptions;
   /** Their producers run in this process, so a timeout would only mean that the process was paused. */
   readonly attendedIds = new Set<string>();
@@ -113,6 +113,7 @@ export class TransactionCoordinator {
       writeElsewhere: (brokerId, end, partitions) => writeMarkersAt(store.peers!, brokerId, end, partitions),
       serverVersion: () => this.#serverVersion,
       isAttended: (transactionalId) => this.attendedIds.has(transactionalId),
+      memory: store.environment.stateMemory,
     };
     this.#coordinator = new Coordinator<TransactionShard>({
       store,
@@ -327,6 +328,10 @@ export class TransactionCoordinator {
           continue; // the id may have moved on meanwhile
         }
         if (plan.kind === "store") {
+          const isNew = entry === undefined && !this.attendedIds.has(transactionalId);
+          const { stateMemory } = this.#options.store.environment;
+          const full = isNew ? stateMemory.admit("transactions", transactionBytes(plan.next)) : null;
+          if (full !== null) throw full;
           await state.store(plan.next, plan.lastEpoch);
           return { errorCode: ErrorCode.NONE, transaction: plan.next };
         }

@@ -1,4 +1,6 @@
 import { assert } from "../../../core/base/assert.ts";
+import { weightOf } from "../../../core/base/weight.ts";
+import type { StateMemory } from "../../../io/state_memory.ts";
 import { Lifetime } from "../../../io/async/lifetime.ts";
 import type { Turn } from "../../../io/async/turn.ts";
 import { ignore } from "../../../io/async/wait.ts";
@@ -29,6 +31,15 @@ export interface ShardTools extends MarkerTools {
   serverVersion(): number;
   /** Whether the id is that of a database in this process. */
   isAttended(transactionalId: string): boolean;
+  readonly memory: StateMemory;
+}
+
+/** An id's entries in the maps. */
+const ENTRY_BYTES = 100;
+
+/** Estimates its memory. */
+export function transactionBytes(transaction: Transaction | null | undefined): number {
+  return transaction == null ? 0 : ENTRY_BYTES + weightOf(transaction);
 }
 
 /** A transactional id of this shard. */
@@ -60,6 +71,7 @@ export class TransactionShard implements StateMachine {
   readonly #completing = new Map<string, Set<() => void>>();
   /** For the record that is replayed right after it was appended. */
   #lastEpoch: number | null = NO_PRODUCER_EPOCH;
+  #bytes = 0;
   /** Stops when the shard is unloaded. */
   readonly #lifetime: Lifetime;
 
@@ -73,6 +85,8 @@ export class TransactionShard implements StateMachine {
     const parsed = this.#parse(record);
     if (parsed === null) return;
     const { transaction, transactionalId } = parsed;
+    this.#bytes -= transactionBytes(this.transactions.get(transactionalId)?.transaction);
+    this.#bytes += transactionBytes(transaction);
     if (transaction?.state === TransactionState.ONGOING) this.ongoing.set(transactionalId, transaction);
     else this.ongoing.delete(transactionalId);
     if (transaction === null) {
@@ -87,6 +101,7 @@ export class TransactionShard implements StateMachine {
   endTransaction(): void {}
 
   loaded(): void {
+    this.#lifetime.onStop(this.#tools.memory.track("transactions", () => this.#bytes));
     for (const [id, { transaction }] of this.transactions) {
       if (isPreparing(transaction.state)) this.#beginCompletion(id, Promise.resolve());
     }
@@ -135,7 +150,9 @@ export class TransactionShard implements StateMachine {
   *#expired(expirationMs: number): RecordWalk {
     const { expiryMs } = this.#shard;
     for (const { transaction } of this.transactions.values()) {
-      yield isExpired(transaction, expiryMs, expirationMs) ? tombstone(transaction.transactionalId) : null;
+      const isOver = isExpired(transaction, expiryMs, expirationMs);
+      if (isOver) this.#tools.memory.dropped.transactions++;
+      yield isOver ? tombstone(transaction.transactionalId) : null;
     }
   }
 

@@ -18,6 +18,7 @@ import { findOriginal } from "../late_retry.ts";
 import type { LogEnvironment } from "../../segment/log_environment.ts";
 import type { LogParts } from "../log_parts.ts";
 import { joined, totalBytes } from "../../segment/pieces.ts";
+import { PRODUCER_BYTES } from "../../producers/producer_state.ts";
 import type { DuplicateBatch, ProducerBatch, ProducerRefusal } from "../../producers/producer_state.ts";
 import { blameEveryRecord } from "../record_blame.ts";
 import { rewriteHeader } from "../rewrite_header.ts";
@@ -233,6 +234,10 @@ export class LogAppender {
     if (marker !== null) return producers.checkMarker(scan, marker, transactionVersion);
     if (source !== "client") return producers.checkEpoch(scan) ?? producers.checkGuard(scan, guard);
     const verdict = producers.checkClient(scan, guard);
+    if (verdict === null && scan.producerId >= 0 && !producers.has(scan.producerId)) {
+      const full = this.#environment.stateMemory.admit("producers", PRODUCER_BYTES);
+      return full && { kind: "refused", errorCode: full.errorCode, message: full.message };
+    }
     if (verdict?.kind !== "refused" || verdict.errorCode !== ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER) return verdict;
     const offsetMax = producers.offsetMaxOf(scan);
     if (offsetMax === null) return verdict;

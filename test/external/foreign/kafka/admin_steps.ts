@@ -322,6 +322,7 @@ function OWN_BROKER_CONFIGS(): string[] {
     "log.flush.stall.timeout.ms", "log.scrub.interval.ms", "log.scrub.max.bytes.per.second",
     "machine.brokers", "machine.name", "machine.port.step", "max.broker.partitions", "max.partitions",
     "memory.budget.bytes", "replica.stream.enable", "sasl.scram.refused.password", "sick.broker.avoidance.enable",
+    "state.memory.bytes",
     // Ours have room for a large answer, and for large requests.
     "socket.send.buffer.bytes", "socket.receive.buffer.bytes", "socket.listen.backlog.size",
   ];

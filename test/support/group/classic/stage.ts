@@ -83,6 +83,7 @@ export class Stage {
       groups: this.groups,
       config: () => this.config,
       image: () => { throw new Error("no metadata here"); },
+      changed: () => {},
       write: (records) => this.#write(records),
       onImage: () => () => {},
     };

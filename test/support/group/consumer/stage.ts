@@ -145,6 +145,7 @@ export class Stage {
       groups: this.groups,
       config: () => config!,
       image: () => topics.image,
+      changed: () => {},
       write: (records) => this.#write(records),
       onImage: (listener) => topics.listen(listener),
     };

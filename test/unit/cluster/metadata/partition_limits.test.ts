@@ -106,3 +106,14 @@ test("replicas can leave a broker that is beyond the limit, but not move to it",
 test.each(["max.partitions", "max.broker.partitions"])("%s does not keep groups from working", (name) => {
   expect(codes(planCreateTopics(limited(name, 1), [topic("__consumer_offsets", 50)]))).toEqual([NONE]);
 });
+
+test.each([
+  ["a broker", {}, POLICY_VIOLATION],
+  ["a broker with a limit of its own", { "max.broker.partitions": "250000" }, NONE],
+  ["a controller that is no broker", { "process.roles": "controller" }, NONE],
+])("the default limits follow the memory: 200 partitions on %s with 1 MiB", (_, more, code) => {
+  const properties = Object.entries({ "state.memory.bytes": `${1 << 20}`, ...more });
+  const config = properties.reduce((sum, [name, text]) => sum.withStatic(name, text), BrokerConfig.defaults());
+  const plan = planCreateTopics({ ...planContext(image), config }, [topic("a", 200), topic("b", 1100)]);
+  expect(codes(plan)).toEqual([code, POLICY_VIOLATION]);
+});

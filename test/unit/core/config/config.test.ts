@@ -98,7 +98,7 @@ describe("broker configs", () => {
     expect([...BROKER_CONFIGS.keys()]).toEqual([...BROKER_CONFIGS.keys()].sort());
     // Kafka's 379 without the internal group.share.dlq.manager.class.name, three rates that exist only while
     // running, two of its authorizer, and ours.
-    expect(knownBrokerConfigs().size).toBe(379 + 3 + 2 + 26);
+    expect(knownBrokerConfigs().size).toBe(379 + 3 + 2 + 27);
     expect([...knownBrokerConfigs().values()].filter(({ documentation }) => documentation === "")).toEqual([]);
   });
 

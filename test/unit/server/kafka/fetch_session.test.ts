@@ -4,6 +4,8 @@ import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
 import { FETCH_SESSION_IDLE_MS, FETCH_SESSION_PARTITIONS_MAX } from "../../../../engine/server/net/broker_limits.ts";
 import { FetchSessionCache } from "../../../../engine/server/kafka/fetch_session.ts";
 import type { FetchContext, FetchSessionRequest } from "../../../../engine/server/kafka/fetch_session.ts";
+import { SILENT_LOGGER } from "../../../../engine/io/logger.ts";
+import { StateMemory, stateLimits } from "../../../../engine/io/state_memory.ts";
 import { SystemRandom } from "../../../../engine/io/random.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { ManualClock } from "../../../support/manual_clock.ts";
@@ -161,4 +163,14 @@ describe("a full cache", () => {
   test("with no slots gives no session at all", () => {
     expect(open(0).cache.open(ask(0, 0, [partition("a", 0)])).sessionId).toBe(0);
   });
+});
+
+test("the partitions of all sessions follow the memory, and an eviction is counted", () => {
+  const clock = new ManualClock(0);
+  const memory = new StateMemory(stateLimits(() => 1 << 20), clock, SILENT_LOGGER);
+  const cache = new FetchSessionCache(10, clock, new SystemRandom(), memory);
+  const wide = ask(0, 0, Array.from({ length: 200 }, (_, index) => partition("t", index)));
+  expect([cache.open(wide, false).sessionId !== 0, cache.open(wide, false).sessionId]).toEqual([true, 0]);
+  expect(cache.open(wide, false, true).sessionId).not.toBe(0);
+  expect([cache.size, memory.dropped.fetch_sessions]).toEqual([1, 1]);
 });

@@ -5,7 +5,7 @@ import { judgeMember } from "./draft.ts";
 import type { ClassicDescription } from "./event.ts";
 import { metadataOf } from "./protocols.ts";
 import { classicRecord } from "./record.ts";
-import { CONSUMER_PROTOCOL, NO_ASSIGNMENT, NO_MEMBER_ID } from "./state.ts";
+import { CONSUMER_PROTOCOL, NO_ASSIGNMENT, NO_MEMBER_ID, atRest } from "./state.ts";
 import type { ClassicMember, ClassicState } from "./state.ts";
 
 const NO_TIME = -1;
@@ -16,7 +16,7 @@ export class ClassicGroup implements Group {
   #state: ClassicState;
 
   constructor(state: ClassicState) {
-    this.#state = state;
+    this.#state = atRest(state);
   }
 
   get state(): ClassicState {
@@ -25,7 +25,7 @@ export class ClassicGroup implements Group {
 
   /** For ClassicGroups alone. */
   replaceState(state: ClassicState): void {
-    this.#state = state;
+    this.#state = atRest(state);
   }
 
   get groupId(): string {

@@ -157,6 +157,7 @@ export class ClassicGroups {
     if (present !== undefined) return present;
     const group = new ClassicGroup(emptyState(groupId, this.#nowMs));
     this.#context.groups.set(groupId, group);
+    this.#context.changed(groupId);
     return group;
   }
 
@@ -177,7 +178,7 @@ export class ClassicGroups {
   loaded(): void {
     this.#isLoaded = true;
     for (const group of this.#context.groups.values()) {
-      if (group instanceof ClassicGroup) this.#run(group, { kind: "loaded" });
+      if (group instanceof ClassicGroup && !group.isEmpty) void this.#run(group, { kind: "loaded" });
     }
   }
 
@@ -232,10 +233,18 @@ export class ClassicGroups {
       if (action.kind === "write") writes.push(action);
       else this.#carryOut(group, action);
     }
+    if (event.kind !== "heartbeat") this.#noteChange(group);
     // Last, because a write that fails at once unloads everything.
     let written = Promise.resolve<ErrorCode>(ErrorCode.NONE);
     for (const write of writes) written = this.#record(group, write);
     return written;
+  }
+
+  #noteChange(group: ClassicGroup): void {
+    this.#context.changed(group.groupId);
+    const living = group.isEmpty ? this.#living.get(group.groupId) : undefined;
+    const isOver = living?.group === group && living.deadlines.size === 0 && living.cancelSilent === null;
+    if (isOver) this.#living.delete(group.groupId);
   }
 
   #carryOut(group: ClassicGroup, action: Exclude<ClassicAction, Write>): void {

@@ -3,7 +3,7 @@ import { ErrorCode } from "../../../../core/model/error_code.ts";
 import { sessionTimer } from "./event.ts";
 import type { ClassicAction, JoinAnswer, NoteLevel, SyncAnswer } from "./event.ts";
 import { metadataOf, recount } from "./protocols.ts";
-import { NO_ASSIGNMENT, NO_GENERATION, NO_MEMBER_ID } from "./state.ts";
+import { NO_ASSIGNMENT, NO_GENERATION, NO_MEMBER_ID, awake } from "./state.ts";
 import type { ClassicMember, ClassicRules, ClassicState, MemberProtocol, Phase, Ticket } from "./state.ts";
 
 /** From where a phase may be entered. */
@@ -31,7 +31,7 @@ export class Draft {
   #state: ClassicState;
 
   constructor(state: ClassicState, rules: ClassicRules, nowMs: number) {
-    this.#state = state;
+    this.#state = awake(state);
     this.rules = rules;
     this.nowMs = nowMs;
   }

@@ -123,3 +123,24 @@ export function emptyState(groupId: string, nowMs: number): ClassicState {
     initialDelay: null,
   };
 }
+
+/** Nobody may change these. */
+const AT_REST = {
+  members: new Map<string, ClassicMember>(),
+  statics: new Map<string, string>(),
+  pendingSyncs: new Set<string>(),
+};
+const NO_TOPICS: ReadonlySet<string> = new Set();
+
+/** An empty group may stay for a week, so it shares its collections with all others until `awake`. */
+export function atRest(state: ClassicState): ClassicState {
+  if (state.phase !== "Empty" || state.members === AT_REST.members) return state;
+  const subscribedTopics = state.subscribedTopics?.size === 0 ? NO_TOPICS : state.subscribedTopics;
+  return { ...state, ...AT_REST, subscribedTopics };
+}
+
+/** The same state, with collections that may be changed. */
+export function awake(state: ClassicState): ClassicState {
+  if (state.members !== AT_REST.members) return state;
+  return { ...state, members: new Map(), statics: new Map(), pendingSyncs: new Set() };
+}

@@ -1,3 +1,4 @@
+import { SparseMap } from "../../../../core/base/sparse_map.ts";
 import type { Uuid } from "../../../../core/base/uuid.ts";
 import type { StateRecord } from "../../runtime/state_machine.ts";
 import { ErrorCode } from "../../../../core/model/error_code.ts";
@@ -46,15 +47,15 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMember, Partitions> im
   readonly type = "consumer";
   readonly protocolType = "consumer";
   protected readonly emptyTarget: Partitions = NO_PARTITIONS;
-  readonly #resolved = new Map<string, ResolvedRegex>();
-  readonly #staticMembers = new Map<string, string>();
+  readonly #resolved = new SparseMap<string, ResolvedRegex>();
+  readonly #staticMembers = new SparseMap<string, string>();
   readonly #nameCounts = new Counter();
   readonly #topicRegexCounts = new Counter();
   readonly #regexCounts = new Counter();
   readonly #assignorCounts = new Counter();
   readonly #protocolCounts = new Counter();
   /** The epoch of the member that owns each partition. */
-  readonly #owners = new Map<Uuid, Map<number, number>>();
+  readonly #owners = new SparseMap<Uuid, Map<number, number>>();
   #classicMemberCount = 0;
   #hasPartitionMetadata = false;
 
@@ -65,7 +66,7 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMember, Partitions> im
 
   /** Patterns whose topics are known. */
   get resolved(): ReadonlyMap<string, ResolvedRegex> {
-    return this.#resolved;
+    return this.#resolved.entries;
   }
 
   /** Topics that members name, patterns not counted. */
@@ -147,7 +148,7 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMember, Partitions> im
       ...keys.map(targetTombstone),
       targetEpochTombstone(groupId),
       ...keys.map(memberTombstone),
-      ...[...this.#resolved.keys()].map((regex) => regexTombstone(groupId, regex)),
+      ...[...this.resolved.keys()].map((regex) => regexTombstone(groupId, regex)),
       ...(this.#hasPartitionMetadata ? [partitionMetadataTombstone(groupId)] : []),
       groupEpochTombstone(groupId),
     ];

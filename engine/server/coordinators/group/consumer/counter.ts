@@ -1,29 +1,29 @@
 import { assert } from "../../../../core/base/assert.ts";
+import { SparseMap } from "../../../../core/base/sparse_map.ts";
 
 /** How often each text is there. */
-export class Counter {
-  readonly #counts: Map<string, number>;
-
-  constructor(counts: ReadonlyMap<string, number> = new Map()) {
-    this.#counts = new Map(counts);
+export class Counter extends SparseMap<string, number> {
+  constructor(counts: Iterable<readonly [string, number]> = []) {
+    super();
+    for (const [text, count] of counts) this.set(text, count);
   }
 
   get counts(): ReadonlyMap<string, number> {
-    return this.#counts;
+    return this.entries;
   }
 
   has(text: string): boolean {
-    return this.#counts.has(text);
+    return this.entries.has(text);
   }
 
   add(text: string): void {
-    this.#counts.set(text, (this.#counts.get(text) ?? 0) + 1);
+    this.set(text, (this.get(text) ?? 0) + 1);
   }
 
   remove(text: string): void {
-    const count = this.#counts.get(text);
+    const count = this.get(text);
     assert(count !== undefined, "what is not there cannot go", text);
-    if (count === 1) this.#counts.delete(text);
-    else this.#counts.set(text, count - 1);
+    if (count === 1) this.delete(text);
+    else this.set(text, count - 1);
   }
 }

@@ -283,8 +283,9 @@ export class ShareGroups {
     const isGone = { has: (topicId: Uuid) => this.#context.image().topicById(topicId) === undefined };
     for (const group of this.#host.all()) {
       const { sessionTimeoutMs } = this.#rulesOf(group.groupId);
-      const upkeep = this.#host.transientOf(group.groupId);
-      for (const memberId of group.members.keys()) upkeep.startSession(memberId, sessionTimeoutMs);
+      for (const memberId of group.members.keys()) {
+        this.#host.transientOf(group.groupId).startSession(memberId, sessionTimeoutMs);
+      }
       this.#forgetTopics(group, isGone);
     }
   }

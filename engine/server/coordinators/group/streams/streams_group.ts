@@ -1,4 +1,7 @@
 import type { StateRecord } from "../../runtime/state_machine.ts";
+import { isSameData } from "../../../../core/base/same_data.ts";
+import { SparseMap } from "../../../../core/base/sparse_map.ts";
+import { weightOf } from "../../../../core/base/weight.ts";
 import { ErrorCode } from "../../../../core/model/error_code.ts";
 import { hasPartition } from "../consumer/partitions.ts";
 import type { Group, OffsetCommitClaim, PartitionJudge } from "../group.ts";
@@ -17,6 +20,9 @@ const NOT_VALIDATED = -1;
 const NO_DESCRIPTION: DescriptionEpochs = { storedDescriptionTopologyEpoch: -1, failedDescriptionTopologyEpoch: -1 };
 /** Members have epochs, so they must use an OffsetCommit version that supports STALE_MEMBER_EPOCH. */
 const COMMIT_VERSION_MIN = 9;
+
+/** Most groups have the broker's assignment configs, and share this map. */
+let lastConfigs: ReadonlyMap<string, string> = new Map();
 
 /**
  * StreamsGroup: the members of one Kafka Streams application (KIP-1071). It changes only through record replay;
@@ -40,15 +46,25 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMember, TasksByKind> imp
   readonly protocolType = "streams";
   protected readonly emptyTarget: TasksByKind = NO_TASKS;
   /** The ids of the members that own each task in any role, by subtopology and partition. */
-  readonly #owners = new Map<string, Map<number, Set<string>>>();
+  readonly #owners = new SparseMap<string, Map<number, Set<string>>>();
   /** Member ids by instance id. */
-  readonly #staticMembers = new Map<string, string>();
+  readonly #staticMembers = new SparseMap<string, string>();
   #descriptionEpochs = NO_DESCRIPTION;
   #validatedTopologyEpoch = NOT_VALIDATED;
   #assignmentConfigs: ReadonlyMap<string, string> = new Map();
-  #topology: Topology | null = null;
+  /** JSON while no member needs it, which takes half the memory. */
+  #topology: Topology | string | null = null;
+  /** Null while nobody needs it. */
+  #cachedReaders: ReadonlyMap<string, string> | null = null;
+
   /** Maps each topic to the subtopology that reads it. */
-  #readers = new Map<string, string>();
+  get #readers(): ReadonlyMap<string, string> {
+    return (this.#cachedReaders ??= new Map(
+      (this.topology?.subtopologies ?? []).flatMap((subtopology) =>
+        inputsOf(subtopology).map((topic): [string, string] => [topic, subtopology.subtopologyId]),
+      ),
+    ));
+  }
 
   get validatedTopologyEpoch(): number {
     return this.#validatedTopologyEpoch;
@@ -63,12 +79,20 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMember, TasksByKind> imp
   }
 
   get topology(): Topology | null {
-    return this.#topology;
+    if (typeof this.#topology !== "string") return this.#topology;
+    const topology = JSON.parse(this.#topology) as Topology;
+    if (!this.isEmpty) this.#topology = topology;
+    return topology;
+  }
+
+  /** Estimates its memory. */
+  get topologyBytes(): number {
+    return weightOf(this.#topology);
   }
 
   get stateName(): string {
     if (this.isEmpty) return "Empty";
-    if (this.#topology?.epoch !== this.#validatedTopologyEpoch) return "NotReady";
+    if (this.topology?.epoch !== this.#validatedTopologyEpoch) return "NotReady";
     if (this.epoch > this.targetEpoch) return "Assigning";
     for (const member of this.members.values()) {
       if (!isReconciled(member, this.targetEpoch)) return "Reconciling";
@@ -159,18 +183,22 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMember, TasksByKind> imp
     this.setEpoch(value.epoch, value.metadataHash);
     this.#validatedTopologyEpoch = value.validatedTopologyEpoch;
     const { failedDescriptionTopologyEpoch, storedDescriptionTopologyEpoch } = value;
-    this.#descriptionEpochs = { storedDescriptionTopologyEpoch, failedDescriptionTopologyEpoch };
+    const epochs = { storedDescriptionTopologyEpoch, failedDescriptionTopologyEpoch };
+    this.#descriptionEpochs = isSameData(epochs, NO_DESCRIPTION) ? NO_DESCRIPTION : epochs;
     const configs = value.lastAssignmentConfigs ?? [];
-    this.#assignmentConfigs = new Map(configs.map(({ key, value: text }) => [key, text]));
+    const given = new Map(configs.map(({ key, value: text }) => [key, text]));
+    if (!isSameData([...given], [...lastConfigs])) lastConfigs = given;
+    this.#assignmentConfigs = lastConfigs;
   }
 
   setTopology(topology: Topology | null): void {
-    this.#topology = topology;
-    this.#readers = new Map(
-      (topology?.subtopologies ?? []).flatMap((subtopology) =>
-        inputsOf(subtopology).map((topic): [string, string] => [topic, subtopology.subtopologyId]),
-      ),
-    );
+    this.#topology = topology !== null && this.isEmpty ? JSON.stringify(topology) : topology;
+    this.#cachedReaders = null;
+  }
+
+  override removeMember(memberId: string): void {
+    super.removeMember(memberId);
+    if (this.isEmpty) this.setTopology(this.topology);
   }
 
   protected unassigned(memberId: string): Partial<StreamsMember> {

@@ -104,7 +104,7 @@ export class StreamsGroups {
     this.#host = new GroupHost(context, {
       name: "Streams",
       groupClass: StreamsGroup,
-      topicsOf: ({ topology }) => (topology === null ? [] : topicsOf(topology)),
+      topicsOf: ({ isEmpty, topology }) => (isEmpty || topology === null ? [] : topicsOf(topology)),
       newTransient,
     });
   }
@@ -287,6 +287,7 @@ export class StreamsGroups {
   loaded(): void {
     this.#context.onImage((image, delta) => this.#onImage(image, delta));
     for (const group of this.#host.all()) {
+      if (group.isEmpty) continue;
       const { sessionTimeoutMs } = this.#rulesOf(group.groupId);
       const { upkeep } = this.#host.transientOf(group.groupId);
       for (const { epoch, memberId, rebalanceTimeoutMs, state } of group.members.values()) {

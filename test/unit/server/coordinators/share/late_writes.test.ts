@@ -1,6 +1,7 @@
 /** A write delayed by the network reaches the share coordinator after later writes from the same leader. */
 import { expect, test } from "bun:test";
 import type { RecordContext, StateRecord } from "../../../../../engine/server/coordinators/runtime/state_machine.ts";
+import { NO_STATE_LIMITS, StateMemory } from "../../../../../engine/io/state_memory.ts";
 import { SILENT_LOGGER } from "../../../../../engine/io/logger.ts";
 import type { MetadataImage } from "../../../../../engine/cluster/metadata/image.ts";
 import type { Offset } from "../../../../../engine/core/model/offsets.ts";
@@ -22,6 +23,7 @@ test.each([
   const shard = new ShareStateShard(null as never, {
     clock: new ManualClock(NOW),
     logger: SILENT_LOGGER,
+    memory: new StateMemory(NO_STATE_LIMITS, new ManualClock(NOW), SILENT_LOGGER),
     image: () => image,
     updatesPerSnapshot: () => updates,
     coldSnapshotMs: () => 1,

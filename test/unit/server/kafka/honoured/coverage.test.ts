@@ -67,6 +67,7 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
   listeners: "system/server/serve.test.ts",
   "max.broker.partitions": "unit/cluster/metadata/partition_limits.test.ts",
   "max.partitions": "unit/cluster/metadata/partition_limits.test.ts",
+  "state.memory.bytes": "unit/server/state_memory.test.ts",
   "max.connection.creation.rate": "integration/server/net/admission.test.ts",
   "max.connections": "integration/server/net/admission.test.ts",
   "max.connections.per.ip": "integration/server/net/admission.test.ts",

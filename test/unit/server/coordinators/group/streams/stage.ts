@@ -45,6 +45,7 @@ export class StreamsStage {
       groups: this.groups,
       config: () => config!,
       image: () => topics.image,
+      changed: () => {},
       write: (records) => this.#write(records),
       onImage: (listener) => topics.listen(listener),
     };
