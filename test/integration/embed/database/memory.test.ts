@@ -48,7 +48,7 @@ test("the key indexes of many topics share one limit, and still find every key",
       await topic.append(range(0, 300).map((at) => ({ key: `k${round}-${at}`, value: at })));
       await topic.get("k0-0");
       await topic.get(`k${round}-299`);
-      expect(MEMTABLES.bytes).toBeWithin(0, limit);
+      expect(MEMTABLES.bytes).toBeWithin(limit - 100_000 + 1, limit);
     }
   }
   for (const topic of topics) expect(await Array.fromAsync(topic.keys())).toHaveLength(600);
