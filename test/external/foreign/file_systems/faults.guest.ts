@@ -121,7 +121,8 @@ describe.each(Object.keys(FILE_SYSTEMS) as FileSystemType[])("%s", (type) => {
       await volume.failPreallocated(segment);
       const [stored] = await db.atomic().append(jobs, { value }).append(other, { value: 1 }).commit();
       records.acknowledge(stored!.offset, value);
-      // A lone append fsyncs the segment, and with it the record above.
+      // An idle journal has its logs fsync their own segments.
+      await until("a log line about the fault", () => log.includes("disk failed"));
       await expect(jobs.append({ value: records.nextValue(SMALL_BYTES) })).rejects.toThrow();
     } finally {
       await db.close();
