@@ -212,8 +212,8 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
   "lost-last-replica": {
     what: "a broker that lost what it had not stored may lead as if it had everything (KIP-966)",
     file: "engine/cluster/controller/registration.ts",
-    right: "const wasClean = known === undefined || known.epoch === registration.previousEpoch;",
-    wrong: "const wasClean = true;",
+    right: 'if (previousEpoch === epoch) return "clean";',
+    wrong: 'return "clean";',
   },
   "early-vote": {
     what: "a vote is told before it is on the device",

@@ -102,6 +102,8 @@ for (const fileSystem of ["ext4", "xfs"] as const) {
         }
         expect(requestsInFlight).toBeGreaterThan(0);
       } finally {
+        // A broker that still runs would keep the volume busy, and that error would hide the test's own.
+        await Program.killAll();
         volume.remove();
       }
     },
