@@ -59,6 +59,9 @@ for (const fileSystem of ["ext4", "xfs"] as const) {
       let requestsInFlight = 0;
       try {
         await volume.allowPowerCuts();
+        // Checks that run beside this one copy its mount in the same way.
+        const namespace = Program.start(["unshare", "--mount", "sh", "-c", "echo copied; exec sleep infinity"]);
+        await namespace.waitFor(/copied/, 60_000);
         for (let round = 0; round < ROUNDS; round++) {
           const { name, stages, valueBytesMax } = MOMENTS[round % MOMENTS.length]!;
           const where = `seed ${seed}, round ${round}, ${name}`;

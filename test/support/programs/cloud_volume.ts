@@ -3,7 +3,9 @@
  *
  *   memory of volume_server.c > a FUSE file > a loop device > ext4 or XFS
  */
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  closeSync, constants, existsSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, rmdirSync, writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { buildProgram } from "../../../bench/load/native_build.ts";
@@ -116,6 +118,11 @@ export class CloudVolume {
   /** Goes on with the copy. Nothing may run on the mount. */
   async switchOn(): Promise<void> {
     unmount(this.mountPoint);
+    // A copy of the mount in another namespace would keep the page cache alive. It goes with its directory.
+    rmdirSync(this.mountPoint);
+    mkdirSync(this.mountPoint);
+    // This fails while any file system has the device.
+    closeSync(openSync(this.#device, constants.O_RDONLY | constants.O_EXCL));
     await this.#command("restore");
     await mustRun(["blockdev", "--flushbufs", this.#device]);
     await mustRun(["mount", "-o", "noatime", this.#device, this.mountPoint]);
