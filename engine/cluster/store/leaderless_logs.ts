@@ -42,10 +42,14 @@ function reportOf(directory: LogDirectories, nodeId: number, topic: TopicImage, 
   return { topicId, partitionIndex, leaderEpoch, isLost, damagedEnd, ...end };
 }
 
-function endOf({ epochs, logEndOffset, recovery }: Log): Pick<LogReport, "endOffset" | "epochs"> {
+function endOf({ epochs, logEndOffset, logStartOffset, recovery }: Log): Pick<LogReport, "endOffset" | "epochs"> {
   const written = epochs.entries.filter(({ startOffset }) => startOffset < logEndOffset);
   const isEmptied = written.length === 0 && recovery.deletedSegments + recovery.truncatedBytes > 0;
-  if (isEmptied) return { endOffset: logEndOffset, epochs: [{ epoch: EMPTIED_EPOCH, startOffset: logEndOffset }] };
+  // A follower that restarts its log at the leader's start offset has no epoch until it appends.
+  const isBlank = epochs.entries.length === 0 && logEndOffset > 0 && logStartOffset === logEndOffset;
+  if (isEmptied || isBlank) {
+    return { endOffset: logEndOffset, epochs: [{ epoch: EMPTIED_EPOCH, startOffset: logEndOffset }] };
+  }
   // A log whose records are all deleted needs an epoch too, or a shorter last leader would assign its offsets again.
   const known = written.length === 0 && logEndOffset > 0 ? epochs.entries.slice(0, 1) : written;
   return { endOffset: logEndOffset, epochs: known.slice(-EPOCHS_MAX) };

@@ -26,7 +26,7 @@ export interface ReplicaLogs {
 
 export type LogsOf = (topicId: Uuid, partitionIndex: number) => ReplicaLogs;
 
-/** The only epoch of a log that lost all its records in recovery. Any longer log is more complete. */
+/** The only epoch of a log that recovery emptied, or that never had a record. Any longer log is more complete. */
 export const EMPTIED_EPOCH = -1;
 
 export const NO_LOGS: ReplicaLogs = { reports: new Map(), isIncomplete: false };

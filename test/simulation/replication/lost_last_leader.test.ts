@@ -43,3 +43,27 @@ test("a last leader that lost its tail yields to a replica that has deleted all 
   harness.untilIsr("t", [1, 2]);
   expect(harness.produce("t", "c")).toMatchObject({ errorCode: 0, baseOffset: 2 });
 }, 60_000);
+
+test("a last leader that returns empty at a later offset, without any epoch, yields to a replica with records", () => {
+  const harness = new ClusterHarness(1, 2, { "flush.mode": "commit" });
+  harness.createTopic("t", [[2, 1]]);
+  harness.node(1).kill();
+  harness.untilIsr("t", [2]);
+  expect(harness.produce("t", "a").errorCode).toBe(0);
+  const topics = [{ name: "t", partitions: [{ partitionIndex: 0, offset: 1 }] }];
+  harness.call(2, { request: deleteRecordsRequest, response: deleteRecordsResponse }, { topics, timeoutMs: 1_500 });
+  harness.world.wait(harness.node(1).start());
+  harness.untilIsr("t", [1, 2]);
+  harness.world.time.advance(1_000);
+  expect([harness.logAt(1, "t").logEndOffset, harness.logAt(1, "t").epochs.entries]).toEqual([1, []]);
+  const restore = harness.node(1).takeSnapshot();
+  harness.elect("t", 1);
+  expect(harness.produce("t", "b").errorCode).toBe(0);
+  harness.node(2).kill();
+  harness.untilIsr("t", [1]);
+  harness.node(1).kill();
+  restore();
+  for (const id of [2, 1]) harness.world.wait(harness.node(id).start());
+  harness.untilIsr("t", [1, 2]);
+  for (const id of [1, 2]) expect(harness.valuesAt(id, "t")).toEqual(["b"]);
+}, 60_000);
