@@ -12,7 +12,7 @@ afterAll(() => rmSync(dir, { recursive: true, force: true }));
 function bun(args: readonly string[], variables: Record<string, string> = {}): { code: number; output: string } {
   const env = { PATH: dir, XDG_CACHE_HOME: dir, ...variables };
   const { exitCode, stderr } = Bun.spawnSync([process.execPath, ...args], { cwd: dir, env, timeout: 120_000 });
-  return { code: exitCode, output: stderr.toString() };
+  return { code: exitCode!, output: stderr.toString() };
 }
 
 const SAMPLE = `import { describe, test } from "bun:test";
