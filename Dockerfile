@@ -1,6 +1,6 @@
 # Takes the variables of the apache/kafka, confluentinc/cp-kafka and bitnami/kafka images:
 # see docs/reference/container-image.md.
-FROM node:22-bookworm AS build
+FROM node:26-bookworm AS build
 WORKDIR /src
 COPY package.json package-lock.json ./
 RUN npm ci --omit=dev --ignore-scripts --no-audit --no-fund

@@ -18,7 +18,6 @@ import {
 import { homedir, tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { assert } from "../engine/core/base/assert.ts";
-import { isError } from "../engine/core/base/is_error.ts";
 import { digest } from "./builtins.ts";
 // No C library is linked: the shim calls the kernel, and Debian without libc6-dev could not link one.
 import COMPILER_FLAGS from "./compiler_flags.json" with { type: "json" };
@@ -286,5 +285,5 @@ function compile(compiler: string, source: string, target: string): void {
 }
 
 function messageOf(error: unknown): string {
-  return isError(error) ? error.message : String(error);
+  return Error.isError(error) ? error.message : String(error);
 }

@@ -26,15 +26,18 @@ jobs:
           fetch-depth: 0 # The linter and the upgrade checks read earlier commits.
       - uses: actions/setup-node@v4
         with:
-          node-version: 22
+          node-version: 26
       - uses: actions/setup-java@v4
         with:
           distribution: temurin
-          java-version: 21
+          java-version: 25
       - uses: actions/setup-go@v5
         with:
-          go-version: stable
+          go-version: "1.27"
           cache: false
+      - uses: actions/setup-python@v5
+        with:
+          python-version-file: .python-version
       - uses: mamba-org/setup-micromamba@v2
       # The fault checks need root for loop devices and network namespaces.
       - run: sudo --preserve-env env "PATH=$PATH" .ci/run "$TIER"
@@ -43,7 +46,7 @@ jobs:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-24.04
     # Debian 12. QEMU emulates the machine, so the container needs no privileges.
-    container: node:22-bookworm
+    container: node:26-bookworm
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
@@ -56,6 +59,6 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
         with:
-          node-version: 22
+          node-version: 26
       - run: npm ci
       - run: npm test

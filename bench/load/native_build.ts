@@ -9,7 +9,7 @@ import { basename, join } from "node:path";
 
 const BENCH_DIR = join(import.meta.dir, "..");
 const SOURCE_DIRS = ["floors", "load", "zones"] as const;
-const FLAGS = ["-O3", "-march=native", "-pthread", "-Wall", "-Wno-unused-function"] as const;
+const FLAGS = ["-std=gnu23", "-O3", "-march=native", "-pthread", "-Wall", "-Wno-unused-function"] as const;
 
 export type Program =
   | "produce" | "fetch" | "fdatasync" | "touch_memory" | "evict" | "generator"

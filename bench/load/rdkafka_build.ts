@@ -15,6 +15,7 @@ export async function buildOnLibrdkafka(source: string): Promise<string> {
   mkdirSync(cacheDir(), { recursive: true });
   await mustRun([
     "cc",
+    "-std=gnu23",
     "-O2",
     `-I${library}`,
     "-o",

@@ -1,5 +1,5 @@
 /**
- * Compares `openDatabase` with bun:sqlite in WAL mode, or with `--node` with node:sqlite on Node.js 24. The source of
+ * Compares `openDatabase` with bun:sqlite in WAL mode, or with `--node` with node:sqlite on Node.js. The source of
  * docs/performance/embedded.md, "The database API".
  *
  *   bun bench/run.ts database [--rounds 5] [--only PATTERN] [--node] [--project FOLDER] [--json]
@@ -11,7 +11,7 @@ import { parseArgs } from "node:util";
 import { median } from "../../engine/tools/bench/statistics.ts";
 import { shortNumber } from "../../engine/tools/shell/units.ts";
 import { run } from "../../test/support/programs/process.ts";
-import { BUN, NODE_24, installLibrary, installRuntimes } from "../../test/support/runtimes/runtimes.ts";
+import { BUN, NODE, installLibrary, installRuntimes } from "../../test/support/runtimes/runtimes.ts";
 import { newDir, removeDir } from "../load/targets.ts";
 import { inRounds, ratioOf } from "../pairs.ts";
 import { intervalText, markdownTable } from "../table.ts";
@@ -68,7 +68,7 @@ const { values } = parseArgs({
 });
 const rounds = Number(values.rounds);
 if (!Number.isInteger(rounds) || rounds < 1) throw new Error(`--rounds ${values.rounds}: give a whole number above 0`);
-const runtime = values.node === true ? NODE_24 : BUN;
+const runtime = values.node === true ? NODE : BUN;
 const cwd = values.project ?? newDir(null, "project");
 
 async function measure(side: string, steps: readonly string[]): Promise<number> {

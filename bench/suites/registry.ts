@@ -15,7 +15,7 @@ import { Program, freePort, mustRun } from "../../test/support/programs/process.
 import { until } from "../../test/support/programs/until.ts";
 import { startKarapace } from "../../test/support/registry/karapace.ts";
 import { Rest, avroRecord } from "../../test/support/registry/rest.ts";
-import { NODE_22, installRuntimes } from "../../test/support/runtimes/runtimes.ts";
+import { NODE, installRuntimes } from "../../test/support/runtimes/runtimes.ts";
 import { bundledEntry } from "../load/targets.ts";
 import { inRounds } from "../pairs.ts";
 import { ROOT } from "../release/results.ts";
@@ -143,7 +143,7 @@ try {
   const kit = [];
   for (const [name, runtime] of [
     ["Bun", process.execPath],
-    [NODE_22.name, NODE_22.binary],
+    [NODE.name, NODE.binary],
   ] as const) {
     const samples = await inRounds([true, false], { rounds: 3 * rounds, warmRounds: () => 1 }, (on) =>
       testKit(runtime, on),

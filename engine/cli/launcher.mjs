@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 /**
- * The first program that runs: plain Node (18 or newer) or Bun, without a package. It finds Bun,
+ * The first program that runs: plain Node or Bun, without a package. It finds Bun,
  * installs what is missing in a fresh clone, and hands over to engine/cli/main.ts or to the tests.
  *
  *   node engine/cli/launcher.mjs <millrace arguments>
@@ -41,7 +41,7 @@ const BUN_VERSION = MANIFEST.dependencies.bun;
 /** An installed package lies in somebody's node_modules, where npm already put what it needs. */
 const IS_INSTALLED_PACKAGE = ROOT.split(/[\\/]/).includes("node_modules");
 const IS_WINDOWS = process.platform === "win32";
-const NODE_MAJOR_MIN = 18;
+const NODE_MAJOR_MIN = 26;
 /** Ctrl-C reaches npm and this program, and npm sends it on: within this time it is one and the same. */
 const SAME_SIGNAL_MS = 500;
 /** How often a second start looks whether the first one has installed everything. */
@@ -329,7 +329,7 @@ function listenFromTheStart() {
 function handOver(bun, args, cwd) {
   // `npx` starts us in a shell that dies of a signal and does not pass it on.
   const isUnderNpx = process.env.npm_command === "exec";
-  // Newer Node can become Bun: one process less, and nothing to pass on.
+  // Node can become Bun: one process less, and nothing to pass on.
   if (cwd === undefined && typeof process.execve === "function" && bun !== "bun" && !isUnderNpx && !IS_WINDOWS) {
     process.execve(bun, [bun, ...args], process.env);
   }
@@ -377,7 +377,7 @@ async function main() {
   const args = process.argv.slice(2);
   const program = Object.hasOwn(DEVELOPMENT_PROGRAMS, args[0] ?? "") ? DEVELOPMENT_PROGRAMS[args[0]] : null;
   const nodeMajor = Number(process.versions.node.split(".")[0]);
-  if (nodeMajor < NODE_MAJOR_MIN) {
+  if (process.versions.bun === undefined && nodeMajor < NODE_MAJOR_MIN) {
     throw new LaunchError(`Node.js ${process.versions.node} is too old: take ${NODE_MAJOR_MIN} or newer`);
   }
   if (program !== null && !existsSync(join(ROOT, program))) {

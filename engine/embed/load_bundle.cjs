@@ -1,8 +1,7 @@
 // Loads the bundle for Node.js and Deno, or says in one line why not. Old runtimes must be able to parse this.
 
-// These are the first Node.js versions with zstd, and the first Deno whose node:fs returns OS file descriptors.
-const NODE_MIN = [22, 15];
-const NODE_23_MIN = [23, 8];
+const NODE_MAJOR_MIN = 26;
+// This is the first Deno whose node:fs returns OS file descriptors.
 const DENO_MIN = [2, 8];
 
 function refuse(message) {
@@ -20,10 +19,9 @@ const { deno, node } = process.versions;
 if (deno !== undefined && isBefore(deno, DENO_MIN)) {
   refuse(`millrace needs Deno ${DENO_MIN.join(".")} or newer, this is ${deno}: run \`deno upgrade\``);
 }
-const nodeMin = node.startsWith("23.") ? NODE_23_MIN : NODE_MIN;
-if (deno === undefined && isBefore(node, nodeMin)) {
+if (deno === undefined && isBefore(node, [NODE_MAJOR_MIN, 0])) {
   const advice = "upgrade it, or start this program with `npx bun FILE`";
-  refuse(`millrace needs Node.js ${nodeMin.join(".")} or newer, this is ${node}: ${advice}`);
+  refuse(`millrace needs Node.js ${NODE_MAJOR_MIN} or newer, this is ${node}: ${advice}`);
 }
 
 // A test may have mocked the `fs` that jest's `require` returns.

@@ -1,4 +1,3 @@
-import { isError } from "../core/base/is_error.ts";
 import { DiskFault } from "../core/model/errors.ts";
 import type { Cancel } from "./clock.ts";
 
@@ -89,7 +88,7 @@ export class FaultLatch {
 
 /** "ENOENT" of an error that the system reported; null for every other thing that may be thrown. */
 export function codeOf(error: unknown): string | null {
-  const code = isError(error) ? (error as { code?: unknown }).code : null;
+  const code = Error.isError(error) ? (error as { code?: unknown }).code : null;
   return typeof code === "string" && SYSTEM_CODE.test(code) ? code : null;
 }
 

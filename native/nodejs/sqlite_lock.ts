@@ -85,15 +85,8 @@ function failure(path: string): unknown {
   return new NativeError("lock through node:sqlite", errnoOf({ code: "ENOLCK" }));
 }
 
-/** Node.js 22 warns that the module is experimental, which would puzzle a user who has not asked for SQLite. */
 function loadSqlite(): DatabaseClass {
-  const original = Object.getOwnPropertyDescriptor(process, "emitWarning")!;
-  process.emitWarning = (): void => {};
-  try {
-    const sqlite = process.getBuiltinModule("node:sqlite") as { DatabaseSync: DatabaseClass } | undefined;
-    if (sqlite === undefined) throw new NativeError("lock through node:sqlite", -ENOSYS);
-    return sqlite.DatabaseSync;
-  } finally {
-    Object.defineProperty(process, "emitWarning", original);
-  }
+  const sqlite = process.getBuiltinModule("node:sqlite") as { DatabaseSync: DatabaseClass } | undefined;
+  if (sqlite === undefined) throw new NativeError("lock through node:sqlite", -ENOSYS);
+  return sqlite.DatabaseSync;
 }

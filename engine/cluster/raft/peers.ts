@@ -1,4 +1,3 @@
-import { isError } from "../../core/base/is_error.ts";
 import { formatHostAndPort } from "../../core/config/listener.ts";
 import type { Call, Client } from "../client/client.ts";
 import { ConnectionLost } from "../client/connection_lost.ts";
@@ -23,7 +22,7 @@ export function isPeerError(error: unknown): error is Error {
 
 /** A refused connection means that the host is up but the process is gone. */
 export function isRefused(error: unknown): boolean {
-  for (let each = error; isError(each); each = each.cause) {
+  for (let each = error; Error.isError(each); each = each.cause) {
     if ("code" in each && each.code === "ECONNREFUSED") return true;
   }
   return false;

@@ -1,4 +1,3 @@
-import { isError } from "../base/is_error.ts";
 import { ErrorCode, errorName } from "./error_code.ts";
 
 /**
@@ -51,7 +50,7 @@ export class DataDirectoryError extends Error {
 
 /** The error and its causes in one line, then the stack of the first. */
 export function describeError(error: unknown): string {
-  if (!isError(error)) return String(error);
+  if (!Error.isError(error)) return String(error);
   const cause = error.cause === undefined ? "" : ` (caused by ${String(error.cause)})`;
   return `${error.stack ?? error.message}${cause}`;
 }

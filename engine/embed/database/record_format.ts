@@ -1,6 +1,5 @@
 /** Converts between an application's records and stored ones. No I/O. */
 import { isBytes } from "../../core/base/is_bytes.ts";
-import { isError } from "../../core/base/is_error.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type { RecordHeader, RecordInput, RecordOf } from "../../core/model/records.ts";
 import { utf8Of } from "../../io/text_bytes.ts";
@@ -145,5 +144,5 @@ function kindOf(value: unknown): string {
 }
 
 function messageOf(error: unknown): string {
-  return isError(error) ? error.message : String(error);
+  return Error.isError(error) ? error.message : String(error);
 }

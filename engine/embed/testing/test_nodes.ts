@@ -20,7 +20,6 @@ import type { Node } from "../../node/node.ts";
 import { startNode } from "../../node/start_node.ts";
 import { atExit } from "./at_exit.ts";
 import type { SlowSyncs } from "./slow_syncs.ts";
-import { Undo } from "./undo.ts";
 
 export const HOST = "127.0.0.1";
 const CONTROLLER_ID = 100;
@@ -93,7 +92,7 @@ export class TestNodes {
   readonly #options: NodesOptions;
   /** The controller, if there is one, and then the brokers in the order of their ids. */
   readonly #seats: Seat[] = [];
-  readonly #stops = new Undo();
+  readonly #stops = new AsyncDisposableStack();
   #clusterId: string | null = null;
 
   constructor(options: NodesOptions) {
@@ -127,7 +126,7 @@ export class TestNodes {
   }
 
   stop(): Promise<void> {
-    return this.#stops.run();
+    return this.#stops.disposeAsync();
   }
 
   /** Stops every node and deletes its data, but keeps its port. */
@@ -176,7 +175,7 @@ export class TestNodes {
   }
 
   #stopAll(keepsPorts: boolean): Promise<void> {
-    const stops = new Undo();
+    const stops = new AsyncDisposableStack();
     for (const seat of this.#seats) {
       stops.defer(async () => {
         const stopped = seat.node?.stop();
@@ -186,7 +185,7 @@ export class TestNodes {
         if (keepsPorts) seat.held ??= hold(seat.port);
       });
     }
-    return stops.run();
+    return stops.disposeAsync();
   }
 
   #propertiesOf({ nodeId, port }: Seat): ConfigValues {

@@ -32,7 +32,7 @@ export class ProcessMetrics {
     page
       .family("millrace_event_loop_delay_seconds", "summary", "Event loop lag")
       .addSeconds(this.#loopDelays, this.#clock.monotonicMs());
-    // Deno and older versions of Node.js cannot measure one thread.
+    // Deno cannot measure one thread.
     const loop = (process as Partial<typeof process>).threadCpuUsage?.();
     if (loop === undefined) return;
     page

@@ -58,7 +58,7 @@ export function kafkaCommand(libs: string, file: string): string[] {
 export async function kafkaLibs(options: Pick<StartOptions, "host" | "kafkaLibs" | "tell">): Promise<string> {
   const { host, kafkaLibs: given, tell } = options;
   if (!host.has("java")) {
-    throw new UsageError("kafka: there is no java on this machine; install Java 17 or newer");
+    throw new UsageError("kafka: there is no java on this machine; install Java 25 or newer");
   }
   if (given !== null) {
     if (holdsKafka(host, given)) return given;

@@ -6,10 +6,10 @@ import type { Side, StartOptions } from "./started_broker.ts";
 const KFAKE_VERSION = "v0.0.0-20260918054303-01f206a7e32c";
 const KFAKE_MODULE = `module kfake
 
-go 1.24
+go 1.27
 
 require (
-	github.com/twmb/franz-go v1.22.2
+	github.com/twmb/franz-go v1.22.3
 	github.com/twmb/franz-go/pkg/kfake ${KFAKE_VERSION}
 )
 `;
@@ -74,7 +74,7 @@ async function kfakeProgram({ host, tell }: StartOptions): Promise<string> {
   const program = `${folder}/kfake`;
   if (host.list(folder).includes("kfake")) return program;
   if (!host.has("go")) {
-    throw new UsageError("kfake: it is built with Go, which is not here; install Go 1.24 or newer");
+    throw new UsageError("kfake: it is built with Go, which is not here; install Go 1.27 or newer");
   }
   tell(`building kfake ${KFAKE_VERSION} with Go in ${folder}, once`);
   host.writeFile(`${folder}/go.mod`, KFAKE_MODULE);

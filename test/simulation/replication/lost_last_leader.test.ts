@@ -55,7 +55,7 @@ test("a last leader that returns empty at a later offset, without any epoch, yie
   harness.world.wait(harness.node(1).start());
   harness.untilIsr("t", [1, 2]);
   harness.world.time.advance(1_000);
-  expect([harness.logAt(1, "t").logEndOffset, harness.logAt(1, "t").epochs.entries]).toEqual([1, []]);
+  expect([harness.logAt(1, "t").logEndOffset, harness.logAt(1, "t").epochs.entries.length]).toEqual([1, 0]);
   const restore = harness.node(1).takeSnapshot();
   harness.elect("t", 1);
   expect(harness.produce("t", "b").errorCode).toBe(0);

@@ -7,7 +7,7 @@ import { mustFetch, mustRun } from "../programs/process.ts";
 import type { Podman } from "./podman.ts";
 
 export const DEBIAN_IMAGE = "docker.io/library/debian:bookworm-slim";
-const NODE_IMAGE = "docker.io/library/node:22-bookworm";
+const NODE_IMAGE = "docker.io/library/node:26-bookworm";
 const PATH = "ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 const CERTIFICATES = "/etc/ssl/certs/ca-certificates.crt";
 
@@ -23,7 +23,7 @@ Acquire::Languages "none";
 
 /** Gives `podman` both images under the names that the Dockerfile uses. */
 export async function importBaseImages(podman: Podman): Promise<void> {
-  const folder = await keepInCache("base-images-bookworm-1", makeRootFileSystems);
+  const folder = await keepInCache("base-images-bookworm-2", makeRootFileSystems);
   await podman.must("import", "--change", PATH, join(folder, "debian.tar"), DEBIAN_IMAGE);
   const trust = `ENV NODE_EXTRA_CA_CERTS=${CERTIFICATES}`;
   await podman.must("import", "--change", PATH, "--change", trust, join(folder, "node.tar"), NODE_IMAGE);

@@ -21,21 +21,16 @@ export const DENO_PERMISSIONS = ["read", "write", "env", "sys", "ffi", "net"].ma
 /** Deno would otherwise check for updates over the network. */
 export const RUNTIME_ENV = { DENO_NO_UPDATE_CHECK: "1", NO_COLOR: "1" };
 
-function node(major: number): Runtime {
-  const binary = join(PACKAGES, `node-${major}-${process.arch}/bin/node`);
-  return { name: `Node.js ${major}`, binary, command: [binary] };
-}
-
+const node = join(PACKAGES, `node-${process.arch}/bin/node`);
 const deno = join(PACKAGES, `@deno/linux-${process.arch}-glibc/deno`);
 
 export const BUN: Runtime = { name: "Bun", binary: process.execPath, command: [process.execPath] };
 const oldestBun = join(PACKAGES, `bun-oldest-${process.arch}/bin/bun`);
 /** The oldest version that the library supports, which cannot use the package's bytecode. */
 export const OLDEST_BUN: Runtime = { name: "Bun 1.4.0", binary: oldestBun, command: [oldestBun] };
-export const NODE_22 = node(22);
-export const NODE_24 = node(24);
+export const NODE: Runtime = { name: "Node.js 26", binary: node, command: [node] };
 export const DENO: Runtime = { name: "Deno", binary: deno, command: [deno, "run", ...DENO_PERMISSIONS] };
-export const OTHER_RUNTIMES = [NODE_22, NODE_24, DENO];
+export const OTHER_RUNTIMES = [NODE, DENO];
 
 export async function installRuntimes(): Promise<void> {
   const [lock, installed] = [
@@ -52,7 +47,7 @@ export async function installRuntimes(): Promise<void> {
 export async function installProject(folder: string, source: string): Promise<void> {
   mkdirSync(folder, { recursive: true });
   writeManifest(folder);
-  const packages = [source, `kafkajs@${devDependencies.kafkajs}`, "@types/node@24"];
+  const packages = [source, `kafkajs@${devDependencies.kafkajs}`, "@types/node@26"];
   await mustRun(["npm", "install", "--prefer-offline", "--no-audit", "--no-fund", ...packages], {
     cwd: folder,
     timeoutMs: NPM_MS_MAX,

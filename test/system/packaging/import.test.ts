@@ -125,14 +125,14 @@ describe.skipIf(!hasProgram("node"))("under a runtime that is too old", () => {
     [
       { node: "20.20.2" },
       `import { ${names} } from "millrace";`,
-      `needs Node.js 22.15 or newer, this is 20.20.2: ${ADVICE}`,
+      `needs Node.js 26 or newer, this is 20.20.2: ${ADVICE}`,
     ],
     [
-      { node: "22.14.0" },
+      { node: "24.14.0" },
       'import { testBroker } from "millrace/testing";',
-      `needs Node.js 22.15 or newer, this is 22.14.0: ${ADVICE}`,
+      `needs Node.js 26 or newer, this is 24.14.0: ${ADVICE}`,
     ],
-    [{ node: "23.7.0" }, 'require("millrace");', `needs Node.js 23.8 or newer, this is 23.7.0: ${ADVICE}`],
+    [{ node: "25.7.0" }, 'require("millrace");', `needs Node.js 26 or newer, this is 25.7.0: ${ADVICE}`],
     [
       { node: "24.2.0", deno: "2.5.7" },
       'require("millrace");',

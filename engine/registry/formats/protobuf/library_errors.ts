@@ -1,4 +1,3 @@
-import { isError } from "../../../core/base/is_error.ts";
 import { excerpt } from "../limits.ts";
 import { DataError, SchemaError } from "../schema.ts";
 
@@ -11,7 +10,7 @@ export function translatingErrors<Result>(
   try {
     return call();
   } catch (error) {
-    if (error instanceof SchemaError || error instanceof DataError || !isError(error)) throw error;
+    if (error instanceof SchemaError || error instanceof DataError || !Error.isError(error)) throw error;
     throw new errorClass(`${context}: ${excerpt(error.message)}`, { cause: error });
   }
 }

@@ -8,7 +8,7 @@ import { runProgram } from "../program.ts";
 import type { BrokerUnderTest, RunOptions, Suite } from "../suite.ts";
 import { parseGoOutput } from "./go_output.ts";
 
-const VERSION = "1.22.2";
+const VERSION = "1.22.3";
 const MODULE = `github.com/twmb/franz-go@v${VERSION}`;
 const FOLDER = `franz-go-${VERSION}`;
 const BINARY = "kgo.test";

@@ -5,7 +5,7 @@ import kafkajsManifest from "kafkajs/package.json" with { type: "json" };
 import { CONFLUENT_VERSION, confluentFolder, confluentLibraryPath, obtainConfluent } from "./obtain.ts";
 
 const RUN_TIMEOUT_MS = 900_000;
-const PLATFORMATIC_VERSION = "2.12.1";
+const PLATFORMATIC_VERSION = "2.20.0";
 
 /** Rebalances that a test need not wait long for. */
 const BROKER_PROPERTIES: Readonly<Record<string, string>> = {

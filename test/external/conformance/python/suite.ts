@@ -8,13 +8,13 @@ import type { Suite } from "../suite.ts";
 
 /** Clients, and the codecs that they leave to others. Changed versions go into a folder of another name. */
 const PACKAGES = {
-  "confluent-kafka": "2.16.1",
-  "kafka-python": "3.0.12",
-  "aiokafka": "0.14.0",
+  "confluent-kafka": "2.16.2",
+  "kafka-python": "3.0.13",
+  "aiokafka": "0.15.0",
   "lz4": "4.4.5",
-  "zstandard": "0.25.0",
+  "zstandard": "0.26.0",
   "python-snappy": "0.7.3",
-  "cramjam": "2.14.0",
+  "cramjam": "2.15.1",
 } as const;
 const FOLDER = `python-clients-${Bun.hash(JSON.stringify(PACKAGES)).toString(36)}`;
 const INSTALL_TIMEOUT_MS = 300_000;

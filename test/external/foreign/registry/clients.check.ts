@@ -8,7 +8,7 @@ import type { TestBroker } from "../../../../engine/embed/testing/index.ts";
 import { keepInCache, whyNoPrograms } from "../../../support/programs/obtained.ts";
 import { mustFetch, mustRun } from "../../../support/programs/process.ts";
 
-const PYTHON_PACKAGES = ["confluent-kafka[avro,json,protobuf]==2.16.1", "grpcio-tools==1.86.1"];
+const PYTHON_PACKAGES = ["confluent-kafka[avro,json,protobuf]==2.16.2", "grpcio-tools==1.86.1"];
 const NPM_PACKAGE = "@confluentinc/schemaregistry@1.10.1";
 const GO_MODULE = "github.com/twmb/franz-go/pkg/sr@v1.9.0";
 const timeoutMs = 600_000;

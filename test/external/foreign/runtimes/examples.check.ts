@@ -19,7 +19,7 @@ import { mustRun, run } from "../../../support/programs/process.ts";
 import {
   BUN,
   DENO,
-  NODE_22,
+  NODE,
   PACKAGES,
   ROOT,
   RUNTIME_ENV,
@@ -30,7 +30,7 @@ import {
 setDefaultTimeout(900_000);
 
 const INSTALL_MIB_MAX = 25;
-const RUNTIMES = [NODE_22, DENO, BUN];
+const RUNTIMES = [NODE, DENO, BUN];
 const EXAMPLE = blocksOf(readPage("README.md"), "ts")[0]!.text;
 const EXAMPLE_OUTPUT = /^0 \{\s+type: ["']signed up["'],?\s\}\n$/;
 
@@ -47,8 +47,7 @@ afterAll(() => rmSync(base, { recursive: true, force: true }));
 
 async function outputOf(file: string, text: string): Promise<string> {
   writeFileSync(join(cwd, file), text);
-  const flags = file.endsWith(".mts") ? ["--experimental-strip-types"] : [];
-  return (await mustRun([...NODE_22.command, ...flags, file], { cwd, env: RUNTIME_ENV })).stdout;
+  return (await mustRun([...NODE.command, file], { cwd, env: RUNTIME_ENV })).stdout;
 }
 
 test(`the install takes at most ${INSTALL_MIB_MAX} MiB`, async () => {
@@ -113,7 +112,7 @@ test("import and require have types", async () => {
     "es2022",
     "--skipLibCheck",
   ];
-  await mustRun([NODE_22.binary, join(PACKAGES, "typescript/bin/tsc"), ...flags, ...files], { cwd });
+  await mustRun([NODE.binary, join(PACKAGES, "typescript/bin/tsc"), ...flags, ...files], { cwd });
 });
 
 test("the examples of docs/develop/embedding.md run in order", async () => {
@@ -147,7 +146,7 @@ test("a clone without a C compiler runs the README's example as printed, and ref
   for (const name of readdirSync(join(ROOT, "node_modules")).filter((each) => each !== ".cache")) {
     symlinkSync(join(ROOT, "node_modules", name), join(clone, "node_modules", name));
   }
-  symlinkSync(NODE_22.binary, join(bin, "node"));
+  symlinkSync(NODE.binary, join(bin, "node"));
   symlinkSync(DENO.binary, join(bin, "deno"));
   for (const name of ["npm", "npx", "sh"]) symlinkSync(Bun.which(name)!, join(bin, name));
   const env = { ...RUNTIME_ENV, PATH: bin, XDG_CACHE_HOME: base, TMPDIR: base };

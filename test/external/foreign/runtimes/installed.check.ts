@@ -13,8 +13,7 @@ import {
   BUN,
   DENO,
   DENO_PERMISSIONS,
-  NODE_22,
-  NODE_24,
+  NODE,
   OTHER_RUNTIMES,
   PACKAGES,
   ROOT,
@@ -75,7 +74,7 @@ test("Bun loads the library and the test kit from one bundle", async () => {
   expect(stdout).not.toContain("engine/storage/");
 });
 
-test.each([NODE_22, NODE_24])("the log and the test kit run on $name", async (runtime) => {
+test("the log and the test kit run on Node.js", async () => {
   const [promises, outdir] = [join(ROOT, "test/system/promises"), join(cwd, "promises")];
   await Bun.build({
     entrypoints: ["embedding.ts", "test_kit.ts"].map((name) => join(promises, name)),
@@ -86,10 +85,10 @@ test.each([NODE_22, NODE_24])("the log and the test kit run on $name", async (ru
     define: { "Bun.deepEquals": "globalThis.deepEquals" },
   });
   cpSync(join(promises, "nodejs.mjs"), join(outdir, "nodejs.mjs"));
-  expect((await program(runtime, ["promises/nodejs.mjs", newDir()])).stdout).toBe("all as it was\n".repeat(2));
+  expect((await program(NODE, ["promises/nodejs.mjs", newDir()])).stdout).toBe("all as it was\n".repeat(2));
 });
 
-test.each([NODE_22, NODE_24])("the database programs run on $name", async (runtime) => {
+test("the database programs run on Node.js", async () => {
   for (const name of ["database_api", "keys_api", "maintenance_api"]) {
     await Bun.build({
       entrypoints: [join(ROOT, `test/system/promises/${name}.ts`)],
@@ -98,7 +97,7 @@ test.each([NODE_22, NODE_24])("the database programs run on $name", async (runti
       target: "node",
       external: ["millrace"],
     });
-    expect((await program(runtime, [`promises/${name}.mjs`, newDir()])).stdout).toBe("all as it was\n");
+    expect((await program(NODE, [`promises/${name}.mjs`, newDir()])).stdout).toBe("all as it was\n");
   }
 });
 
@@ -129,7 +128,7 @@ describe.each([
     async (__, holder) => {
       const dir = newDir();
       const { broker } = await serve(holder, dir, env);
-      for (const other of [BUN, NODE_22, DENO]) {
+      for (const other of [BUN, NODE, DENO]) {
         for (const its of [{}, PORTABLE])
           expect((await program(other, ["serve.mjs", dir], its)).stdout, other.name).toMatch(/^refused: .*in use/);
       }
@@ -270,7 +269,8 @@ describe("the examples of docs/develop/testing.md", () => {
     return stdout + stderr;
   };
 
-  describe.each([NODE_22, NODE_24].map(({ binary, name }) => [name, binary] as const))("%s", (_, node) => {
+  describe(NODE.name, () => {
+    const node = NODE.binary;
     test.each(["forks", "threads"])("vitest with %s", async (pool) => {
       const command = [node, "node_modules/vitest/vitest.mjs", "run", `--pool=${pool}`, `--testTimeout=${WAIT_MS_MAX}`];
       expect(await example(vitest!, "orders.test.mjs", command)).toMatch(/Tests +1 passed/);
@@ -314,20 +314,20 @@ describe("the toolchains of docs/reference/toolchains.md", () => {
       console.log(typeof openLog, typeof testBroker);`;
     writeFileSync(join(cwd, "typed.ts"), text);
     const flags = ["--strict", "--target", "es2022", "--module", module, "--types", "node", "--skipLibCheck"];
-    await program(NODE_24, [join(PACKAGES, "typescript/bin/tsc"), ...flags, "typed.ts"]);
-    expect((await program(NODE_22, ["typed.js"])).stdout).toBe("function function\n");
+    await program(NODE, [join(PACKAGES, "typescript/bin/tsc"), ...flags, "typed.ts"]);
+    expect((await program(NODE, ["typed.js"])).stdout).toBe("function function\n");
   });
 
   test("a traced copy has the native library and the codecs, without C sources or a compiler", async () => {
     const trace = `require(process.argv[1]).nodeFileTrace(["codecs.cjs"])
       .then(({ fileList }) => console.log(JSON.stringify([...fileList])));`;
-    const { stdout } = await program(NODE_24, ["-e", trace, join(PACKAGES, "@vercel/nft")]);
+    const { stdout } = await program(NODE, ["-e", trace, join(PACKAGES, "@vercel/nft")]);
     const [files, folder] = [JSON.parse(stdout) as string[], join(base, "traced")];
     expect(files.filter((file) => /\.[ch]$|^node_modules\/(bun|@oven)\//.test(file))).toEqual([]);
     expect(files).toContain("node_modules/millrace/prebuilt/thread.cjs");
     for (const file of files) cpSync(join(cwd, file), join(folder, file));
     const bare = { MILLRACE_NATIVE: "cc", PATH: "/nowhere", XDG_CACHE_HOME: folder, TMPDIR: folder };
-    for (const runtime of [NODE_22, DENO]) {
+    for (const runtime of [NODE, DENO]) {
       const outcome = await program(runtime, ["codecs.cjs", newDir(), "a"], bare, folder);
       expect(outcome, runtime.name).toMatchObject({ stdout: lines(["a"]), stderr: "" });
     }
@@ -342,15 +342,15 @@ describe("the toolchains of docs/reference/toolchains.md", () => {
       "--no-codeSplitting",
       "--external=lz4-napi,snappy,@node-rs/xxhash",
     ];
-    await program(NODE_24, [join(PACKAGES, "rolldown/bin/cli.mjs"), "codecs.cjs", ...flags]);
-    const { stderr } = await run([NODE_24.binary, file, newDir(), "a"], { cwd, timeoutMs: WAIT_MS_MAX });
+    await program(NODE, [join(PACKAGES, "rolldown/bin/cli.mjs"), "codecs.cjs", ...flags]);
+    const { stderr } = await run([NODE.binary, file, newDir(), "a"], { cwd, timeoutMs: WAIT_MS_MAX });
     expect(stderr).toMatch(/Error: millrace cannot be bundled.*mark it as external/);
   });
 
   test("jest files in one process take over what earlier ones left open, and leave no temporary data", async () => {
     const temporary = mkdtempSync(join(base, "tmp-"));
     for (const name of ["a", "b"]) cpSync(join(cwd, "left_open.cjs"), join(cwd, `left_open_${name}.test.js`));
-    const { stderr } = await program(NODE_24, [...jest, "--forceExit", "left_open_"], { TMPDIR: temporary });
+    const { stderr } = await program(NODE, [...jest, "--forceExit", "left_open_"], { TMPDIR: temporary });
     expect(stderr).toMatch(/Tests: +2 passed/);
     expect(stderr).not.toMatch(/torn down|Warning/);
     expect(readdirSync(temporary).filter((name) => name.startsWith("millrace"))).toEqual([]);
@@ -360,19 +360,19 @@ describe("the toolchains of docs/reference/toolchains.md", () => {
     const text = `jest.mock("fs", () => ({}));
       test("starts", async () => (await require("millrace/testing").testBroker()).close());`;
     writeFileSync(join(cwd, "mocked_fs.test.js"), text);
-    expect((await program(NODE_24, [...jest, "mocked_fs"])).stderr).toMatch(/Tests: +1 passed/);
+    expect((await program(NODE, [...jest, "mocked_fs"])).stderr).toMatch(/Tests: +1 passed/);
   });
 
   test("jest with jsdom", async () => {
     const environment = `--env=${join(PACKAGES, "jest-environment-jsdom/build/index.js")}`;
-    expect((await program(NODE_24, [...jest, environment, "realm.test.js"])).stderr).toMatch(/Tests: +2 passed/);
+    expect((await program(NODE, [...jest, environment, "realm.test.js"])).stderr).toMatch(/Tests: +2 passed/);
   });
 
   test("a bare vm context", async () => {
-    expect((await program(NODE_22, ["vm_context.cjs"])).stdout).toBe("ok 1970\n");
+    expect((await program(NODE, ["vm_context.cjs"])).stdout).toBe("ok 1970\n");
   });
 
-  test.each([NODE_22, DENO])("the test kit and its web UI on $name", async (runtime) => {
+  test.each([NODE, DENO])("the test kit and its web UI on $name", async (runtime) => {
     expect((await program(runtime, ["test_kit.mjs"])).stdout).toBe("one\n200 true one\n");
   });
 });
@@ -381,7 +381,7 @@ test("installed from a git URL, it has its bundle and its library", async () => 
   const folder = join(base, "from-git");
   await installProject(folder, `git+file://${ROOT}`);
   cpSync(join(import.meta.dir, "programs"), folder, { recursive: true });
-  for (const runtime of [NODE_22, DENO]) {
+  for (const runtime of [NODE, DENO]) {
     const outcome = await program(
       runtime,
       ["codecs.cjs", newDir(), "a"],

@@ -30,7 +30,7 @@ async function produced(configs: Readonly<Record<string, string>>, batch: Uint8A
 describe("levels of compression change how small records get:", () => {
   const codecs = [
     ["compression.gzip.level", "gzip", "1", "9"],
-    ["compression.zstd.level", "zstd", "1", "19"],
+    ["compression.zstd.level", "zstd", "1", "9"],
   ] as const;
   test.each(codecs)("%s", async (name, codec, low, high) => {
     const sizeAt = async (level: string) => {
