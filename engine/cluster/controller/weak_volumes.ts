@@ -17,6 +17,8 @@ const ALIKE_FACTOR = 1.25;
 /** The pause after a trial doubles, so that a lasting overload of similar volumes is seldom disturbed. */
 const PAUSE_MS_FIRST = 2_000;
 const PAUSE_MS_MAX = 300_000;
+/** One fluctuating report does not end a trial. */
+const DOUBT_MS = 1_000;
 /** Brokers that have something to report send two heartbeats a second. */
 const REPORT_AGE_MS_MAX = 3_000;
 
@@ -26,7 +28,14 @@ interface Report extends VolumeReport {
 }
 
 type Trial =
-  | { readonly state: "running"; readonly beganMs: number; readonly pauseMs: number; readonly target: Throughput }
+  | {
+      readonly state: "running";
+      readonly beganMs: number;
+      /** When a suspect last had enough witnesses. */
+      readonly wantedMs: number;
+      readonly pauseMs: number;
+      readonly target: Throughput;
+    }
   | { readonly state: "ended"; readonly endedMs: number; readonly pauseMs: number; readonly target: Throughput };
 
 /** A broker that trails while its volume is saturated. */
@@ -98,7 +107,7 @@ export class WeakVolumes {
       .map(({ id }) => id);
     const open = suspects.filter(({ id }) => !isWeak(id));
     const triable = open.filter((suspect) => this.#witnessesOf(suspect).length >= majority);
-    this.#trial = nextTrial(this.#trial, triable, nowMs);
+    this.#trial = nextTrial(this.#trial, triable, open.length > 0, nowMs);
     // An earlier load says nothing about a volume that has been throttled since.
     const validFromMs = this.#trial?.state === "running" ? this.#trial.beganMs + THROUGHPUT_WINDOW_MS : Infinity;
     const isOutdone = (suspect: Suspect): boolean => {
@@ -139,13 +148,14 @@ export class WeakVolumes {
   }
 }
 
-function nextTrial(trial: Trial | null, suspects: readonly Suspect[], nowMs: number): Trial | null {
-  const [weakest] = suspects.toSorted((one, other) => one.limit.bytesPerMs - other.limit.bytesPerMs);
+function nextTrial(trial: Trial | null, triable: readonly Suspect[], hasSuspect: boolean, nowMs: number): Trial | null {
+  const [weakest] = triable.toSorted((one, other) => one.limit.bytesPerMs - other.limit.bytesPerMs);
   const target = weakest === undefined ? null : scaled(weakest.limit, TRIAL_FACTOR);
   if (trial?.state === "running") {
     // A moment without a suspect does not end a trial that has had no time to show anything.
-    const msMax = target === null ? THROUGHPUT_WINDOW_MS : TRIAL_MS_MAX;
-    if (nowMs - trial.beganMs < msMax) return { ...trial, target: target ?? trial.target };
+    const wantedMs = target === null ? trial.wantedMs : nowMs;
+    const msMax = hasSuspect && nowMs - wantedMs < DOUBT_MS ? TRIAL_MS_MAX : THROUGHPUT_WINDOW_MS;
+    if (nowMs - trial.beganMs < msMax) return { ...trial, wantedMs, target: target ?? trial.target };
     return { state: "ended", endedMs: nowMs, pauseMs: trial.pauseMs, target: trial.target };
   }
   if (target === null) return trial;
@@ -156,5 +166,5 @@ function nextTrial(trial: Trial | null, suspects: readonly Suspect[], nowMs: num
   if (isRepeat && nowMs - trial.endedMs < trial.pauseMs) return trial;
   probe("volumes are put on trial");
   const pauseMs = isRepeat ? Math.min(2 * trial.pauseMs, PAUSE_MS_MAX) : PAUSE_MS_FIRST;
-  return { state: "running", beganMs: nowMs, pauseMs, target };
+  return { state: "running", beganMs: nowMs, wantedMs: nowMs, pauseMs, target };
 }

@@ -124,6 +124,7 @@ export interface Removal {
  *  E4  a follower that has stopped fetching, or makes no progress, does not join
  *  E5  avoiding a broker never leaves fewer than a majority of the replicas, or than `minIsr`, in the ISR
  *  E6  once commits have gone ahead without a follower, they wait for it again only after it has caught up
+ *  E7  a reassignment ends even if its targets are avoided: they may join once it waits for nothing else
  *
  * Owner: one Partition while it leads. Concurrency: none; callers pass the time. Errors: none.
  */
@@ -378,8 +379,18 @@ export class Leadership {
 
   /** It would join the ISR if it had caught up. */
   #isWelcome(id: number, follower: Follower): boolean {
-    const isWanted = this.#watch.avoidanceOf(id) === Avoidance.NONE || this.#state.isr.length < this.#quickIsrMin;
+    const isWanted = this.#avoidanceOf(id) === Avoidance.NONE || this.#state.isr.length < this.#quickIsrMin;
     return isWanted && this.#mayJoin(id, follower);
+  }
+
+  /** E7 */
+  #avoidanceOf(id: number): Avoidance {
+    const avoidance = this.#watch.avoidanceOf(id);
+    const { addingReplicas, isr } = this.#state;
+    if (avoidance === Avoidance.NONE || addingReplicas?.includes(id) !== true) return avoidance;
+    const isCopying = (other: number): boolean =>
+      !isr.includes(other) && this.#watch.avoidanceOf(other) === Avoidance.NONE;
+    return addingReplicas.some(isCopying) ? avoidance : Avoidance.NONE;
   }
 
   /** E6 */
@@ -393,7 +404,7 @@ export class Leadership {
     const avoidanceOf = (id: number): Avoidance => {
       const follower = this.#followers.get(id);
       if (follower === undefined) return Avoidance.NONE;
-      const avoidance = this.#watch.avoidanceOf(id);
+      const avoidance = this.#avoidanceOf(id);
       const isDelaying = avoidance === Avoidance.LATE && follower.offset < written;
       return isMember(id) && !isDelaying ? Avoidance.NONE : avoidance;
     };

@@ -129,7 +129,7 @@ test("a move to another broker completes when that one has every acknowledged re
   expectNoLoss(ward);
 });
 
-test("the only replica moves although min.insync.replicas keeps its records uncommitted meanwhile", () => {
+test("the only replica moves to a broker that is slow enough to be avoided", () => {
   const ward = new Ward({ seed: 1, isApart: true, properties: { "min.insync.replicas": "2" } });
   createTopic(ward, "one", [1]);
   const load = new SteadyLoad(ward.world, ["n1"], "one", 1);

@@ -32,7 +32,7 @@ test("a topic that others lead does not wait", () => {
 });
 
 test("without news from the controller the wait is bounded, and happens once", () => {
-  const { harness, leaderOf } = withLostLeader(({ world }) => world.network.cut("n3", "controller"));
+  const { harness, leaderOf } = withLostLeader(({ world }) => world.network.cut("controller", "n3"));
   const msOf = () => {
     const begunMs = harness.world.time.nowMs;
     expect(leaderOf("t")).toBe(1);
