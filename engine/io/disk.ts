@@ -52,6 +52,10 @@ export interface Disk extends DiskLookup, DiskHealth {
   /** Atomic; replaces a file at `to`. DiskFiles inside a renamed directory follow by `renameTo`. */
   rename(from: string, to: string): void;
   renameSoon(from: string, to: string): Soon<void>;
+  /** Makes a hard link. Absent: this disk has none. */
+  linkLater?(from: string, to: string): Promise<void>;
+  /** Whether the file has another name. */
+  isLinked?(path: string): boolean;
   /** Makes the names in a directory durable, on the caller's time. */
   syncDirectory(dir: string): void;
   /** The same off the loop. */

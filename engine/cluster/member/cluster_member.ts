@@ -260,6 +260,7 @@ export class ClusterMember implements Suspicions {
         settings,
         connect,
         truncator: directory,
+        neighborDirs: () => directory.neighborDirs(node.config.number("machine.slot")),
         lostLeaders: this.#peers.lostLeaders,
         brokerEpoch: () => this.#epoch,
         alterPartitions: (proposals) => controller.alterPartitions(nodeId, this.#epoch, proposals),

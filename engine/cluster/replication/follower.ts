@@ -16,6 +16,7 @@ import type { Partition, PartitionWaiter } from "../../storage/partition/partiti
 import { damageText, epochOfCopied, isInOrder, isNextBatch } from "./batch_order.ts";
 import type { Batches, Delivery, FollowedPartition, Source } from "./followed_partition.ts";
 import type { RemoteStart } from "../../storage/log/remote_start.ts";
+import type { LinkSource } from "../../storage/directory/linked_folder.ts";
 import type { TieredLeader } from "../../storage/partition/remote_part.ts";
 import { MAGIC_V2, baseOffsetOf, lastOffsetOf, magicOf, recordsCountOf } from "../../core/model/record_batch.ts";
 import type { Cancel } from "../../io/clock.ts";
@@ -29,6 +30,7 @@ export interface LogTruncator {
   /** With `losesCommitted`, the truncated segments are kept in a stray directory. */
   truncateLog(log: Log, offset: Offset, losesCommitted: boolean): Promise<Log>;
   restartLog(log: Log, offset: Offset, remote?: RemoteStart): Promise<Log>;
+  linkLog(log: Log, source: LinkSource, isWanted: () => boolean): Promise<Log>;
   /** Reopens the log after one of the other operations has failed. Throws DiskFault. */
   reopenLog(log: Log): Log;
 }
@@ -339,6 +341,13 @@ export class Follower implements FollowedPartition {
     return this.#replace((truncator) => truncator.restartLog(log, start.localStartOffset, start));
   }
 
+  /** `log` is this partition's, and has no files. */
+  async beginWithLinks(log: Log, source: LinkSource): Promise<void> {
+    const isWanted = (): boolean => this.isFollowing(this.leaderEpoch) && this.#partition.log === log;
+    if (!isWanted()) throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "the partition has changed");
+    await this.#replace((truncator) => truncator.linkLog(log, source, isWanted));
+  }
+
   async #replace(truncate: (truncator: LogTruncator) => Promise<Log>): Promise<void> {
     const partition = this.#partition;
     assert(partition.isFollowing, "a leader's log is cut", partition.topic, partition.index);
@@ -347,7 +356,7 @@ export class Follower implements FollowedPartition {
     try {
       log = await truncate(truncator);
     } catch (error) {
-      if (error instanceof DiskFault) await this.#reopen();
+      if (error instanceof DiskFault && !partition.log.isOpen) await this.#reopen();
       throw error;
     }
     if (!log.isOpen) throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "deleted meanwhile");

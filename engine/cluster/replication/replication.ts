@@ -12,6 +12,7 @@ import { Follower } from "./follower.ts";
 import type { LogTruncator, Standing } from "./follower.ts";
 import { IsrKeeper } from "./isr_keeper.ts";
 import { FetchLanes } from "./fetch_lanes.ts";
+import { LinkedStart } from "./linked_start.ts";
 import type { LostLeaders } from "./lost_leaders.ts";
 import type { FetcherSettings } from "./replica_fetcher.ts";
 import { SickPeers } from "./sick_peers/sick_peers.ts";
@@ -28,6 +29,8 @@ export interface ReplicationOptions {
   /** A new connection to another broker. Rejects with ConnectionLost. */
   readonly connect: (brokerId: number, traffic?: Traffic) => Promise<Client>;
   readonly lostLeaders: LostLeaders;
+  /** See LinkedStartOptions. */
+  readonly neighborDirs: () => readonly string[];
   readonly alterPartitions: (proposals: readonly IsrProposal[]) => Promise<readonly IsrResponse[]>;
   readonly isInService: (brokerId: number) => boolean;
   /** Called when what `sickPeers` knows has changed. Null: sick brokers are not avoided. */
@@ -44,6 +47,7 @@ export class Replication {
   readonly #options: ReplicationOptions;
   readonly #isrs: IsrKeeper;
   readonly #rate: CopyRate;
+  readonly #links: LinkedStart;
   /** By leader id. */
   readonly #fetchers = new Map<number, FetchLanes>();
   readonly #followed = new Map<Partition, Follower>();
@@ -61,6 +65,7 @@ export class Replication {
     } = options;
     this.#isrs = new IsrKeeper({ alter, clock, logger, lagMsMax });
     this.#rate = new CopyRate("follower", node, clock);
+    this.#links = new LinkedStart({ ...options, nodeId: node.nodeId, lifetime: this.#lifetime });
     this.sickPeers = options.onSickness === null ? null : this.#watchPeers(options.onSickness);
   }
 
@@ -115,7 +120,12 @@ export class Replication {
     const nowMs = (): number => clock.monotonicMs();
     const follower = new Follower({ partition, leaderId, truncator, ...standing, rate, nowMs, lifetime, backoffMs });
     this.#followed.set(partition, follower);
-    this.#fetcherOf(leaderId).follow(follower);
+    const fetch = (): void => {
+      if (this.#followed.get(partition) === follower) this.#fetcherOf(leaderId).follow(follower);
+    };
+    const linking = this.#links.prepare(follower, partition.log, state);
+    if (linking === null) fetch();
+    else void linking.then(fetch);
   }
 
   /** Called when the partition has no leader, or no longer has a replica on this node. */

@@ -139,6 +139,7 @@ export const OWN_APIS: readonly Api[] = [
   api(1000, "RegistryForward", "0", "0+", BROKER, () => require("./api/1000_registry_forward.ts")),
   api(1001, "ReplicaDigests", "0", "0+", BROKER, () => require("./api/1001_replica_digests.ts")),
   api(1002, "ReplicaStream", "0", "0+", BROKER, () => require("./api/1002_replica_stream.ts")),
+  api(1003, "SealedSegments", "0", "0+", BROKER, () => require("./api/1003_sealed_segments.ts")),
 ];
 
 const byKey: (Api | undefined)[] = [];

@@ -256,6 +256,15 @@ export class NodeDisk implements Disk {
     return this.#latch.during("rename", from, threads.rename(from, to));
   }
 
+  linkLater(from: string, to: string): Promise<void> {
+    this.#latch.guard("link", to);
+    return this.#latch.during("link", to, fs.promises.link(from, to));
+  }
+
+  isLinked(path: string): boolean {
+    return (this.#stat(path)?.nlink ?? 0) > 1;
+  }
+
   syncDirectory(dir: string): void {
     this.#latch.guard(SYNC_STAGE, dir);
     // Windows has no fsync for a directory. A missing one is still an error.

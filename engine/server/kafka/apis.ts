@@ -110,6 +110,7 @@ export const OWN_SERVED_APIS: readonly ServedApi[] = [
   { ...lazy("RegistryForward", () => require("./handlers/registry_forward.ts")), isPipelined: true },
   lazy("ReplicaDigests", () => require("./handlers/replica_digests.ts")),
   { ...lazy("ReplicaStream", () => require("./handlers/replica_stream.ts")), isPipelined: true },
+  lazy("SealedSegments", () => require("./handlers/sealed_segments.ts")),
 ];
 
 /** `load` gives the module that exports the handler. */

@@ -33,7 +33,8 @@ export async function keepSegments(disk: Disk, dir: string, to: string, offset: 
   }
 }
 
-async function copyFile(disk: Disk, from: string, to: string): Promise<void> {
+/** The copy is fsynced, but not its name. Rejects with DiskFault. */
+export async function copyFile(disk: Disk, from: string, to: string): Promise<void> {
   const [source, target] = [disk.file(from), disk.file(to)];
   try {
     await target.createSoon();

@@ -13,6 +13,8 @@ import { parsePartitionDirectory, partitionDirectoryName } from "../log/director
 import type { PartitionSource } from "./directory_upkeep.ts";
 import type { Log } from "../log/log.ts";
 import type { DirectoryFigures, LogDirectory } from "./log_directory.ts";
+import type { LinkSource } from "./linked_folder.ts";
+import { firstDirectory, machineDirectories } from "./machine_directory.ts";
 import { isReservedDirectoryId } from "./meta_properties.ts";
 import { PARTITION_METADATA_FILE } from "../log/partition_metadata.ts";
 import type { ScrubSettings } from "../scrub/scrub_settings.ts";
@@ -370,6 +372,18 @@ export class LogDirectories {
   restartLog(log: Log, offset: Offset, remote?: RemoteStart): Promise<Log> {
     if (!log.isOpen) return Promise.reject(isMoving(log));
     return this.#homeOf(log.topic, log.partition).truncation.restartLog(log, offset, remote);
+  }
+
+  linkLog(log: Log, source: LinkSource, isWanted: () => boolean): Promise<Log> {
+    if (!log.isOpen) return Promise.reject(isMoving(log));
+    return this.#homeOf(log.topic, log.partition).truncation.linkLog(log, source, isWanted);
+  }
+
+  /** The data directories of the machine's other brokers. `slot` is this broker's. Throws DiskFault. */
+  neighborDirs(slot: number): string[] {
+    return this.#members.flatMap(({ directory: { dir }, disk }) =>
+      machineDirectories(disk, [firstDirectory(dir, slot)]).flatMap((each) => (each.slot === slot ? [] : each.dirs)),
+    );
   }
 
   findLog(topic: string, partition: number): Log | null {

@@ -2,6 +2,7 @@ import { assert } from "../../core/base/assert.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { DiskFault, KafkaError } from "../../core/model/errors.ts";
 import type { Offset } from "../../core/model/offsets.ts";
+import { ignore } from "../../io/async/wait.ts";
 import { removeDamageNote, replaceDamageNote, withDamageNote, writeDamageNote } from "../log/damage_note.ts";
 import type { DirectoryCheckpoints } from "../log/directory_checkpoints.ts";
 import { partitionDirectoryName } from "../log/directory_names.ts";
@@ -14,6 +15,8 @@ import type { RestoredFront } from "../scrub/restore_front.ts";
 import { closeForGood, pathsFor } from "./directory_parts.ts";
 import type { DirectoryParts } from "./directory_parts.ts";
 import { keepSegments } from "./kept_segments.ts";
+import { linkFolder } from "./linked_folder.ts";
+import type { LinkSource } from "./linked_folder.ts";
 import { markForRecovery } from "./partition_entries.ts";
 import type { PartitionEntries, PartitionEntry } from "./partition_entries.ts";
 import { SALVAGE_NOTE_FILE } from "../log/salvage_note.ts";
@@ -26,6 +29,8 @@ interface NewBounds {
   readonly endOffset: Offset;
   /** See Cut. It is asked for once the log is closed. */
   readonly keptOffset: () => Offset;
+  /** The new files are durable up to here. Absent: as far as the old ones were. */
+  readonly recoveryPoint?: Offset;
 }
 
 const KEPT = {
@@ -181,6 +186,36 @@ export class LogTruncation {
     });
   }
 
+  /** Gives a log without files the records of another broker's folder. As `truncateLog`; until then it stays empty. */
+  linkLog(log: Log, source: LinkSource, isWanted: () => boolean): Promise<Log> {
+    return this.#whileReplacing(this.#linkLog(log, source, isWanted));
+  }
+
+  async #linkLog(log: Log, source: LinkSource, isWanted: () => boolean): Promise<Log> {
+    const { disk } = this.#parts.environment;
+    const { partition, topic, topicId } = log;
+    const { endOffset, logStartOffset } = source;
+    const checkWanted = (): void => {
+      const isThere = !this.#parts.isClosed() && this.#entries.findLog(topic, partition) === log && log.isOpen;
+      if (!isThere || log.isOnDisk || !isWanted()) throw gone(topic, partition);
+    };
+    // After a crash, the next start removes a folder of this kind.
+    const { to: prepared } = pathsFor(this.#parts, topic, partition, "delete");
+    try {
+      checkWanted();
+      await linkFolder(disk, source, prepared, topicId, checkWanted);
+      checkWanted();
+      const bounds = { logStartOffset, endOffset, keptOffset: () => 0 as Offset, recoveryPoint: endOffset };
+      return await this.#cutAndReopen(log, bounds, (dir) => {
+        disk.removeTree(dir);
+        disk.rename(prepared, dir);
+        return disk.syncDirectoryLater(this.#parts.dir);
+      });
+    } finally {
+      await disk.removeLater(prepared).catch(ignore);
+    }
+  }
+
   /** A tiered log cannot tell its start from its first segment. */
   async #persistStart({ partition, topic }: Log, offset: Offset): Promise<void> {
     this.#checkpoints.setLogStart(topic, partition, offset);
@@ -207,7 +242,7 @@ export class LogTruncation {
 
   async #cutAndReopen(
     log: Log,
-    { endOffset, keptOffset, logStartOffset }: NewBounds,
+    { endOffset, keptOffset, logStartOffset, recoveryPoint }: NewBounds,
     cut: (dir: string) => Promise<void>,
   ): Promise<Log> {
     const { config, partition, topic } = log;
@@ -227,7 +262,7 @@ export class LogTruncation {
       throw gone(topic, partition);
     }
     const isStartKnown = log.front.missingBelow !== null || (config.remoteStorageEnable && log.front.isStartKnown);
-    const offsets = { recoveryPoint: log.syncedOffset, logStartOffset, isStartKnown };
+    const offsets = { recoveryPoint: recoveryPoint ?? log.syncedOffset, logStartOffset, isStartKnown };
     const replacement = this.#parts.openSuccessor(log, { ...offsets, runEnd: "killed" });
     entry.log = replacement;
     entry.needsRecovery = false;

@@ -30,6 +30,7 @@ import type { SegmentOpening } from "./segment_opening.ts";
 import { rebuildSegment, startRebuild } from "./segment_recovery.ts";
 import { MISSING_SEGMENT, missingParts, surveyBreak } from "./log_survey.ts";
 import type { LogPreview, SegmentNames, Stop, SurveyedLog } from "./log_survey.ts";
+import { unshare } from "./unshare.ts";
 import { rewriteSegment } from "./unwritten_pages.ts";
 import { LogDamaged, verdictOn } from "./verdict.ts";
 import type { Evidence } from "./verdict.ts";
@@ -435,6 +436,7 @@ class LogRecovery {
       const { baseOffset, nextOffset: endOffset } = segment;
       const stop = { baseOffset, endOffset, position: outcome.validBytes, reason: outcome.reason ?? MISSING_SEGMENT };
       this.#requireUndamaged(endOffset, nextBase !== null || this.#truncatedBytes > truncatedBefore ? stop : null);
+      if (unshare(environment.disk, dir, this.#logPath(listing))) environment.disk.closeIdle();
     }
     if (endsHere) this.#removeSegmentsAfter(listing.baseOffset);
     if (fsyncedOffset !== undefined) rewriteSegment(segment, outcome.validBytes, { fsyncedOffset, runEnd });

@@ -3,6 +3,7 @@ import type { Offset } from "../../core/model/offsets.ts";
 import { EPOCH_CHECKPOINT_FILE } from "./epoch_checkpoint.ts";
 import type { HeaderScanner } from "../segment/header_scanner.ts";
 import { OFFSET_ENTRY_BYTES, entryPosition, findOffsetEntry } from "../segment/offset_index.ts";
+import { unshare } from "./unshare.ts";
 import { listForTruncation, settleFiles } from "./recovery_files.ts";
 import {
   LOG_SUFFIX,
@@ -44,7 +45,9 @@ async function truncateSegments(disk: Disk, scanner: HeaderScanner, dir: string,
   for (const later of segments.filter((each) => each.baseOffset > baseOffset).toReversed()) {
     await removeSegment(disk, dir, later.baseOffset);
   }
-  const file = disk.file(segmentPath(dir, baseOffset, LOG_SUFFIX));
+  const path = segmentPath(dir, baseOffset, LOG_SUFFIX);
+  unshare(disk, dir, path, position.bytes);
+  const file = disk.file(path);
   try {
     if (file.size() === position.bytes) return;
     file.truncate(position.bytes);

@@ -103,6 +103,10 @@ export class SealedSegment implements ReadableSegment {
     this.#offsetIndexBytes ??= sizeBytes;
   }
 
+  get hasTxnIndex(): boolean {
+    return this.#hasTxnIndex;
+  }
+
   get knowsLargest(): boolean {
     return this.#largest !== null;
   }

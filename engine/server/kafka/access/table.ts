@@ -27,6 +27,8 @@ export const ACCESS = {
   ReplicaDigests: IN_HANDLER,
   // CLUSTER_ACTION, checked for every request and every frame.
   ReplicaStream: IN_HANDLER,
+  // CLUSTER_ACTION.
+  SealedSegments: IN_HANDLER,
   // Clients need these before they have authenticated.
   ApiVersions: FREE,
   SaslHandshake: FREE,

@@ -1,6 +1,6 @@
 /** The number of brokers on a single machine changes, and no data is lost or left unserved. */
 import { expect, test } from "bun:test";
-import { cpSync, existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, renameSync, rmSync, statSync } from "node:fs";
 import { MachineFiles } from "../../../../engine/cli/serve/machine/machine_files.ts";
 import { TIMEOUT_MS, killAll } from "../../../support/node/machines.ts";
 import { eventually } from "../../../support/node/nodes.ts";
@@ -43,6 +43,45 @@ test(
     expect(await writers.lost()).toEqual([]);
     expect(await committed()).toEqual(offsets);
     await killAll(node);
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  "large partitions move by links, up and down, while records are written",
+  async () => {
+    const node = service();
+    await node.start("--create-topics", "large:2:1");
+    const lines = Array.from({ length: 60 }, (_, at) => `${at} ${"x".repeat(100_000)}\n`).join("");
+    for (const partition of [0, 1]) await node.says(`produce --topic large --partition ${partition}`, lines);
+    const writers = new Writers([node], "large", 2);
+    const firstSegments = () =>
+      [...new Bun.Glob("**/large-?/00000000000000000000.log").scanSync(node.dir)]
+        .map((path) => statSync(`${node.dir}/${path}`).ino)
+        .sort((one, other) => one - other);
+    const inodes = firstSegments();
+    expect(inodes).toHaveLength(2);
+    for (const count of [2, 1]) {
+      await writers.goOn();
+      await node.program!.stop();
+      await node.serve(count);
+      await node.untilSettled(count);
+      expect(new Set((await node.placement("large")).flat()).size).toBe(count);
+      expect(
+        await eventually(
+          async () => firstSegments(),
+          ({ length }) => length === 2,
+        ),
+      ).toEqual(inodes);
+    }
+    await writers.goOn();
+    expect(await writers.lost()).toEqual([]);
+    for (const partition of [0, 1]) {
+      const read = await node.says(`consume --topic large --partition ${partition} --from-beginning --max-messages 60`);
+      expect(read === lines).toBe(true);
+    }
+    expect(await node.program!.stop()).toBe(0);
+    await succeeds(`millrace check --strict ${node.dir}`);
   },
   TIMEOUT_MS,
 );
