@@ -201,7 +201,10 @@ export class ReadOnlyLog {
     const segment = this.#segments.findLast(({ baseOffset }) => baseOffset === seen.segmentBase);
     if (segment === undefined) return false;
     // Compaction replaces files, but never the last.
-    if (segment !== this.#segments.at(-1) && this.#identities.get(seen.segmentBase) !== seen.identity) return false;
+    if (segment !== this.#segments.at(-1) && this.#identities.get(seen.segmentBase) !== seen.identity) {
+      this.#seen = null; // a later compaction may get the old file's inode again
+      return false;
+    }
     return Buffer.compare(headAt(segment, seen.position), seen.head) !== 0;
   }
 
