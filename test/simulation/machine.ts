@@ -185,7 +185,7 @@ export abstract class Machine {
   }
 
   protected newDisk(): SimulatedDisk {
-    return new SimulatedDisk({ whileSyncing: (work) => this.#syncing(work) });
+    return new SimulatedDisk({ whileSyncing: (work) => this.#syncing(work), isLimited: () => this.#throttled !== null });
   }
 
   protected begin(): Life {

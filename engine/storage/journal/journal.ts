@@ -50,6 +50,8 @@ export interface JournalSettings extends CommitRules {
   readonly heldFromBytes: number;
   /** A held tail of this size is written without waiting for the sweep. */
   readonly pieceBytes: number;
+  /** Less is not sent to a distant volume ahead of an fsync, because it counts as many requests for less. */
+  readonly writeBackBytesMin: number;
   /** How long other processes may have to wait until a segment file has an acknowledged record. */
   readonly sweepMs: number;
   /** For tests: stands in for what the disk sees of its volume. */
@@ -67,6 +69,7 @@ export const JOURNAL_DEFAULTS: JournalSettings = {
   pinnedFromBytes: PINNED_BYTES_MIN,
   heldFromBytes: 32 * 1024,
   pieceBytes: 1 << 20,
+  writeBackBytesMin: 256 * 1024,
   sweepMs: 200,
 };
 

@@ -14,8 +14,6 @@ import type { TailOwner } from "./held_tail.ts";
 import { CHUNK_BYTES, TailMemory } from "./tail_memory.ts";
 
 const FAILING_MS_MAX = 30_000;
-/** A network volume counts as many requests for less. */
-const WRITE_BACK_BYTES_MIN = 256 * 1024;
 
 /** See JournalSettings. */
 interface WriteBehindSettings {
@@ -23,6 +21,7 @@ interface WriteBehindSettings {
   readonly pinnedBytesMax: number;
   readonly pinnedFromBytes: number;
   readonly pieceBytes: number;
+  readonly writeBackBytesMin: number;
   readonly sweepMs: number;
 }
 
@@ -44,6 +43,7 @@ export class WriteBehind implements TailHolder, TailOwner {
   readonly #bytesMax: number;
   readonly #pinnedBytesMax: number;
   readonly #pieceBytes: number;
+  readonly #writeBackBytesMin: number;
   readonly #sweepMs: number;
   readonly #tails = new Map<DiskFile, HeldTail>();
   #stopSweeping: Cancel | null = null;
@@ -56,6 +56,7 @@ export class WriteBehind implements TailHolder, TailOwner {
     this.#pinnedBytesMax = settings.pinnedBytesMax;
     this.memory = new TailMemory(settings.pinnedBytesMax, settings.pinnedFromBytes);
     this.#pieceBytes = settings.pieceBytes;
+    this.#writeBackBytesMin = settings.writeBackBytesMin;
     this.#sweepMs = settings.sweepMs;
   }
 
@@ -131,7 +132,12 @@ export class WriteBehind implements TailHolder, TailOwner {
   #write(tail: HeldTail): void {
     const end = tail.fault === null ? tail.durableTo : tail.to;
     if (end > tail.from && !tail.isWriting)
-      void attempt(() => andThen(tail.writeOut(end), () => writeBack(tail.file)), throwUnlessFault);
+      void attempt(() => andThen(tail.writeOut(end), () => this.#writeBack(tail.file)), throwUnlessFault);
+  }
+
+  /** Left to the kernel or to the next settling, all segments would be written at once, and acks would wait for it. */
+  #writeBack(file: DiskFile): void {
+    file.writeBack(this.#writeBackBytesMin).catch(throwUnlessFault);
   }
 
   #sweepLater(): void {
@@ -154,11 +160,6 @@ export class WriteBehind implements TailHolder, TailOwner {
     if (!(error instanceof DiskFault)) throw error;
     this.#disk.report(new DiskFault(SYNC_STAGE, error.path, error.systemCode, error));
   }
-}
-
-/** Left to the kernel or to the next settling, all segments would be written at once, and acks would wait for that. */
-function writeBack(file: DiskFile): void {
-  file.writeBack(WRITE_BACK_BYTES_MIN).catch(throwUnlessFault);
 }
 
 /** The tail keeps its fault, and the next sweep tries again. */

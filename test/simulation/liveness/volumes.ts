@@ -10,7 +10,15 @@ export const HEAVY_LOAD = 100e6 / SCALE;
 
 /** The journal catches the segments up in pieces, which must take no longer than on a real volume. */
 export const SCALED = {
-  tuning: { journal: { pieceBytes: 2 ** 15, heldBytesMax: 2 ** 19, fileBytes: 2 ** 21, fileBytesMax: 2 ** 23 } },
+  tuning: {
+    journal: {
+      pieceBytes: 2 ** 15,
+      writeBackBytesMin: 2 ** 13,
+      heldBytesMax: 2 ** 19,
+      fileBytes: 2 ** 21,
+      fileBytesMax: 2 ** 23,
+    },
+  },
 };
 
 /** Leaders allow the stalls that they would allow under the real load. */

@@ -60,6 +60,7 @@ export class SimulatedDisk implements Disk, SimulatedHost {
   /** Differs for a snapshot too, which has a page cache of its own. */
   mounts = 0;
   readonly #options: SimulatedDiskOptions;
+  #writingBack = Promise.resolve();
   readonly #latch: FaultLatch = new FaultLatch(false);
   #root = new SimulatedDirectory();
   #changes: NameChange[] = [];
@@ -594,6 +595,14 @@ export class SimulatedDisk implements Disk, SimulatedHost {
     inode.synced(upTo);
   }
 
+  inWriteBackTurn(nextStep: () => VolumeWork | null): Promise<void> {
+    const { isLimited, whileSyncing } = this.#options;
+    if (isLimited?.() !== true) return Promise.resolve();
+    return (this.#writingBack = this.#writingBack.then(async () => {
+      for (let step = nextStep(); step !== null; step = nextStep()) await whileSyncing?.(step);
+    }));
+  }
+
   whenSyncMayEnd(work: VolumeWork = commitOf([])): Promise<void> {
     const mayEnd = this.holdSyncs
       ? new Promise<void>((resolve) => this.#held.push(resolve))
@@ -693,6 +702,8 @@ export interface SimulatedDiskOptions {
   readonly wallMs?: () => number;
   /** Resolves when the device is done with a sync that begins now; null, and without it: at once. */
   readonly whileSyncing?: (work: VolumeWork) => Promise<void> | null;
+  /** Whether bytes take time, so that writing them back early matters. */
+  readonly isLimited?: () => boolean;
 }
 
 function namesOf(path: string): string[] {

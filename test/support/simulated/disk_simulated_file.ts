@@ -42,6 +42,8 @@ export interface SimulatedHost {
   /** Passes a sync point and makes the changes up to `upTo` durable. */
   syncInode(inode: SimulatedInode, path: string, upTo: number): void;
   whenSyncMayEnd(work: VolumeWork): Promise<void>;
+  /** On a limited volume, transfers one step at a time until `nextStep` has none. */
+  inWriteBackTurn(nextStep: () => VolumeWork | null): Promise<void>;
   soon<Result>(kind: ThreadCall, call: () => Result): Soon<Result>;
 }
 
@@ -129,7 +131,15 @@ export class SimulatedFile implements DiskFile {
     if (code !== null) throw this.#disk.latch(new WriteFault(this.#path, code, count));
   }
 
-  async writeBack(): Promise<void> {}
+  /** It only takes the volume's time, which the next fsync then does not. */
+  async writeBack(bytesMin: number): Promise<void> {
+    await this.#disk.inWriteBackTurn(() => {
+      const bytes = Math.min(this.#dirtyBytes, 4 * bytesMin);
+      if (bytes < bytesMin) return null;
+      this.#dirtyBytes -= bytes;
+      return transferOf(bytes);
+    });
+  }
 
   async writeDurably({ pages, position, work, zeroBytes }: DirectWrite): Promise<void> {
     if (work !== undefined) finishPages(pages, work, scans().crc32c);
