@@ -206,11 +206,15 @@ export class LogTruncation {
       await linkFolder(disk, source, prepared, topicId, checkWanted);
       checkWanted();
       const bounds = { logStartOffset, endOffset, keptOffset: () => 0 as Offset, recoveryPoint: endOffset };
-      return await this.#cutAndReopen(log, bounds, (dir) => {
+      const linked = await this.#cutAndReopen(log, bounds, (dir) => {
         disk.removeTree(dir);
         disk.rename(prepared, dir);
         return disk.syncDirectoryLater(this.#parts.dir);
       });
+      // Without it, the start after a crash would scan every linked segment.
+      const isCurrent = !this.#parts.isClosed() && this.#entries.findLog(topic, partition) === linked;
+      if (isCurrent) await this.#checkpoints.persistRecoveryPoint(topic, partition, endOffset).catch(ignore);
+      return linked;
     } finally {
       await disk.removeLater(prepared).catch(ignore);
     }

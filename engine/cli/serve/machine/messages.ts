@@ -78,5 +78,6 @@ export type FromBroker =
   | { readonly kind: "ready"; readonly broker: ServingBroker }
   | { readonly kind: "answer"; readonly question: Question; readonly answer: Answers[Question] }
   | { readonly kind: "signalled"; readonly signal: string }
+  | { readonly kind: "shed" }
   | { readonly kind: "removed"; readonly replicas: number }
   | { readonly kind: "failed"; readonly reason: string; readonly isDataGone: boolean };

@@ -34,6 +34,8 @@ export interface SupervisedOptions {
   readonly assignment: () => Assignment;
   /** A broker that fails before it has ever served stays stopped, unless this is set. */
   readonly retriesFirstStart: boolean;
+  /** It has given up a replica. */
+  readonly shed?: () => void;
   readonly placed?: (place: FirstPlace) => void;
 }
 
@@ -209,6 +211,8 @@ export class SupervisedBroker {
           signalled?.send({ kind: "stop", signal: message.signal }),
         );
       }
+      case "shed":
+        return this.#options.shed?.();
       case "removed":
         this.replicasLeft = message.replicas;
     }

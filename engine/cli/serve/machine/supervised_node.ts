@@ -98,9 +98,21 @@ function serveAssignment(
       if (assignment.slot === FIRST_SLOT) setLocalRoutes(machineRoutes(config, place, [FIRST_SLOT]));
       void send({ kind: "placed", place });
     },
-    ready: (ready) => void send({ kind: "ready", broker: described(ready) }),
+    ready(ready) {
+      void send({ kind: "ready", broker: described(ready) });
+      tellOfShedReplicas(ready);
+    },
     removed: ({ broker, nodeId }) =>
       void send({ kind: "removed", replicas: broker!.store.image.tally.replicasOn(nodeId) }),
+  });
+}
+
+function tellOfShedReplicas({ node: { broker, nodeId } }: ReadyNode): void {
+  const { store } = broker!;
+  let count = store.image.tally.replicasOn(nodeId);
+  store.onImage(({ tally }) => {
+    if (tally.replicasOn(nodeId) < count) void send({ kind: "shed" });
+    count = tally.replicasOn(nodeId);
   });
 }
 

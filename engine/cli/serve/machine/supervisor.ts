@@ -82,6 +82,7 @@ class Supervisor implements Machine {
   readonly #assignments: Assignments;
   readonly #lifetime: Lifetime;
   readonly #ages: AgeStamps;
+  #isStampDue = false;
   readonly #placed = Promise.withResolvers<FirstPlace>();
   #place: FirstPlace | null = null;
 
@@ -101,6 +102,7 @@ class Supervisor implements Machine {
         assignment: () =>
           slot === FIRST_SLOT ? this.#assignments.first(broker) : this.#assignments.further(slot, this.#place!),
         retriesFirstStart: slot > FIRST_SLOT && !machine.added.includes(slot),
+        shed: () => void this.#stampAfterMove(),
         ...(slot === FIRST_SLOT && { placed: (place) => this.#setPlace(place) }),
       });
       return broker;
@@ -186,6 +188,17 @@ class Supervisor implements Machine {
       }
     };
     return new Map(machine.added.map((slot) => [slot, reserve(slot)]));
+  }
+
+  /** From now on, an earlier copy of the replica's new broker lacks all of its records. */
+  async #stampAfterMove(): Promise<void> {
+    if (this.#isStampDue) return;
+    this.#isStampDue = true;
+    await this.#ages.advance([]);
+    this.#isStampDue = false;
+    if (this.#lifetime.isStopped) return;
+    await this.#stampAges();
+    this.#options.log.logger.debug("the directories are stamped after a move");
   }
 
   #stampAges(brokers = this.brokers.filter(({ state }) => state === "serving")): Promise<void> {

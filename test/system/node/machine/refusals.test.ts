@@ -1,11 +1,39 @@
 /** A machine is served only from directories that belong together, and begins no change of its count that must fail. */
 import { expect, test } from "bun:test";
-import { cpSync, existsSync, mkdirSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { AGE_FILE } from "../../../../engine/storage/log/directory_names.ts";
 import { TIMEOUT_MS, killAll } from "../../../support/node/machines.ts";
+import { eventually } from "../../../support/node/nodes.ts";
 import { services } from "../../../support/node/services.ts";
 import { commandIn, fails, succeeds } from "../../../support/remedies/advice.ts";
 
 const service = services();
+
+test(
+  "a broker's directory that was copied before a replica moved there is older at once",
+  async () => {
+    const [node, copy] = [service(), service()];
+    await node.serve(2, "--create-topics", "events:1:1", "--log-level", "debug");
+    await node.untilSettled(2);
+    await node.says("produce --topic events", "one\n");
+    const dirs = [node.dir, `${node.dir}/millrace.brokers/2`];
+    const target = 3 - (await node.placement("events"))[0]![0]!;
+    const notes = () => dirs.map((dir) => JSON.parse(readFileSync(`${dir}/${AGE_FILE}`, "utf8")));
+    const before = notes()[target - 1];
+    const plan = { version: 1, partitions: [{ topic: "events", partition: 0, replicas: [target] }] };
+    writeFileSync(`${copy.dir}.json`, JSON.stringify(plan));
+    await node.says(`reassign --execute --reassignment-json-file ${copy.dir}.json`);
+    await node.program!.waitFor(/stamped after a move/, TIMEOUT_MS);
+    await eventually(
+      async () => notes(),
+      (all) => all.every(({ seen }) => Object.values(seen).every((stamp) => Number(stamp) > before.stamp)),
+    );
+    await node.program!.kill();
+    writeFileSync(`${dirs[target - 1]}/${AGE_FILE}`, JSON.stringify(before));
+    expect(await fails(`millrace check ${node.dir}`)).toContain("is older than");
+  },
+  TIMEOUT_MS,
+);
 
 test(
   "a copy that links to the original is refused, and so is an older directory until its loss is accepted",
