@@ -6,7 +6,6 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { loadNative } from "../../../native/native.ts";
 import { obtainDebianKernel } from "../../support/guest/debian_kernel.ts";
 import { QEMU, runInGuest } from "../../support/guest/guest.ts";
 import { Program, hasProgram, mustRun } from "../../support/programs/process.ts";
@@ -58,8 +57,8 @@ test(
   "disk faults on ext4, XFS and btrfs under Debian's kernel",
   async () => {
     requirePrerequisites();
-    // The guest finds the compiled library in the checkout's cache.
-    loadNative();
+    // The guest may have another compiler, and is too slow to run it.
+    await mustRun(["node", join(ROOT, "native/prebuild.mjs"), "--own"]);
     const entry = await bundledEntry();
     const jitOptions = Object.entries(process.env).filter(([name]) => name.startsWith("BUN_JSC_"));
     const selection = ["-t", process.env["MILLRACE_TESTS"] ?? "."];

@@ -1,5 +1,5 @@
 /** Runs Windows programs under Debian's wine, in a prefix of their own. */
-import { copyFileSync, existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Program, mustRun, run } from "../programs/process.ts";
 import { until } from "../programs/until.ts";
@@ -12,6 +12,14 @@ export function whyNoWine(): string | null {
   if (process.arch !== "x64") return "needs an x86-64 machine";
   const hasAll = Bun.which("wine") !== null && Bun.which(LINKER) !== null && existsSync(ZLIB);
   return hasAll ? null : "needs wine, wine64, libz-mingw-w64 and binutils-mingw-w64-x86-64";
+}
+
+/** Wine 8 exports VirtualAlloc2 but lacks its placeholders. V8 does without them if it does not find the function. */
+export function hidePlaceholders(executable: string): void {
+  const bytes = readFileSync(executable);
+  const name = "VirtualAlloc2\0";
+  for (let at = bytes.indexOf(name); at >= 0; at = bytes.indexOf(name, at)) bytes.write("VirtualAllocX", at);
+  writeFileSync(executable, bytes);
 }
 
 export class Wine {
