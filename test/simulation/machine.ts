@@ -185,7 +185,10 @@ export abstract class Machine {
   }
 
   protected newDisk(): SimulatedDisk {
-    return new SimulatedDisk({ whileSyncing: (work) => this.#syncing(work), isLimited: () => this.#throttled !== null });
+    return new SimulatedDisk({
+      whileSyncing: (work) => this.#syncing(work),
+      isLimited: () => this.#throttled !== null,
+    });
   }
 
   protected begin(): Life {

@@ -68,6 +68,8 @@ export class LogOutput {
  * does. So a pipe or terminal is opened again, and the runtime sends to a socket with MSG_DONTWAIT.
  */
 export function writerOf(descriptor: number, clock: Clock): Write {
+  // Windows has no such flag, and fstat may refuse an inherited handle.
+  if (process.platform === "win32") return streamWriter(descriptor === 1 ? process.stdout : process.stderr);
   const stats = fstatSync(descriptor);
   if (stats.isSocket()) return descriptorSink(descriptor);
   if (!stats.isFIFO() && !stats.isCharacterDevice()) return retrying(descriptor, clock);
@@ -77,6 +79,14 @@ export function writerOf(descriptor: number, clock: Clock): Write {
   } catch {
     return descriptorSink(descriptor);
   }
+}
+
+function streamWriter(stream: NodeJS.WriteStream): Write {
+  stream.on("error", ignore);
+  return (bytes) => {
+    const { promise, resolve } = Promise.withResolvers();
+    return stream.write(bytes, resolve) ? null : promise;
+  };
 }
 
 function retrying(descriptor: number, clock: Clock): Write {

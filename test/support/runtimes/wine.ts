@@ -1,5 +1,5 @@
 /** Runs Windows programs under Debian's wine, in a prefix of their own. */
-import { copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Program, mustRun, run } from "../programs/process.ts";
 import { until } from "../programs/until.ts";
@@ -14,12 +14,24 @@ export function whyNoWine(): string | null {
   return hasAll ? null : "needs wine, wine64, libz-mingw-w64 and binutils-mingw-w64-x86-64";
 }
 
-/** Wine 8 exports VirtualAlloc2 but lacks its placeholders. V8 does without them if it does not find the function. */
-export function hidePlaceholders(executable: string): void {
-  const bytes = readFileSync(executable);
-  const name = "VirtualAlloc2\0";
-  for (let at = bytes.indexOf(name); at >= 0; at = bytes.indexOf(name, at)) bytes.write("VirtualAllocX", at);
-  writeFileSync(executable, bytes);
+const SUBSTITUTES = {
+  // Wine 8 has this without its placeholders. V8 does without them if it does not find the function.
+  VirtualAlloc2: "VirtualAllocX",
+  // Wine 8 lacks this hint. The substitute does nothing and returns 0, which means success.
+  DiscardVirtualMemory: "IsDebuggerPresent",
+};
+
+/** Renames the system functions that the programs in `folder` cannot use under wine 8. */
+export function adaptPrograms(folder: string): void {
+  for (const path of new Bun.Glob("**/{node,bun}.exe").scanSync({ cwd: folder, absolute: true })) {
+    const bytes = readFileSync(path);
+    for (const [name, substitute] of Object.entries(SUBSTITUTES)) {
+      for (let at = 0; (at = bytes.indexOf(`${name}\0`, at)) >= 0;) bytes.write(`${substitute}\0`, at);
+    }
+    // The file may be a link into npm's cache.
+    rmSync(path);
+    writeFileSync(path, bytes, { mode: 0o755 });
+  }
 }
 
 export class Wine {
