@@ -94,7 +94,7 @@ test.each([
   const { empty, link, original, to } = await pair();
   change(`${original.dir}/${SECOND}`);
   expect(await link().catch((error: unknown) => error)).toBeInstanceOf(DiskFault);
-  expect([empty.isOpen, empty.logEndOffset, empty.disk.fault, foldersIn(to.dir)]).toEqual([true, 0, null, []]);
+  expect([empty.isOpen, empty.sizeBytes, empty.disk.fault, foldersIn(to.dir)]).toEqual([true, 0, null, []]);
 });
 
 test("a change of the leader midway leaves no folder", async () => {
