@@ -40,7 +40,8 @@ export class ClusterView {
   constructor(image: MetadataImage, config: BrokerConfig, reports: Reports = {}, brokers = image.brokers) {
     const { hasReported = () => true, logsOf = () => NO_LOGS } = reports;
     this.hasReported = hasReported;
-    this.logsOf = logsOf;
+    this.logsOf = (topicId, index, isFenced = (id) => brokers.get(id)?.fenced === true) =>
+      logsOf(topicId, index, isFenced);
     this.image = image;
     this.#config = config;
     this.#brokers = brokers;

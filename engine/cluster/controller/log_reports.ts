@@ -66,7 +66,7 @@ export class LogReports {
 
   /** `registering`: a broker whose registration is being planned, and that has no session yet. */
   at(image: MetadataImage, nowMs: MonotonicMs, registering = -1): LogsOf {
-    return (topicId, index) => {
+    return (topicId, index, isFenced) => {
       const partition = image.topicById(topicId)?.partitions[index];
       if (partition?.leader !== NO_LEADER) return NO_LOGS;
       const reports = new Map<number, LogReport>();
@@ -81,7 +81,7 @@ export class LogReports {
         else isPageDue ||= known?.isPartial === true && partition.replicas.length > 1;
         const { atMs = -Infinity, inRow = 0 } = this.#registrations.get(id) ?? {};
         if (inRow > AWAITED_REGISTRATIONS_MAX && nowMs - atMs < this.#waitMs) continue;
-        isAnyAwaited ||= received === undefined || this.#sessions.isFenced(id);
+        isAnyAwaited ||= received === undefined || this.#sessions.isFenced(id) || isFenced?.(id) === true;
         latestMs = Math.max(latestMs, atMs, received?.sinceMs ?? -Infinity);
       }
       // Only a heartbeat with reports repeats the election.

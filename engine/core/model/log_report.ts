@@ -24,7 +24,8 @@ export interface ReplicaLogs {
   readonly isIncomplete: boolean;
 }
 
-export type LogsOf = (topicId: Uuid, partitionIndex: number) => ReplicaLogs;
+/** `isFenced`: as the election sees it. A broker's session is unfenced before the metadata says so. */
+export type LogsOf = (topicId: Uuid, partitionIndex: number, isFenced?: (brokerId: number) => boolean) => ReplicaLogs;
 
 /** The only epoch of a log that recovery emptied, or that never had a record. Any longer log is more complete. */
 export const EMPTIED_EPOCH = -1;

@@ -1,7 +1,9 @@
 import { expect, test } from "bun:test";
 import { BrokerSessions } from "../../../../engine/cluster/controller/broker_sessions.ts";
+import { ClusterView } from "../../../../engine/cluster/controller/cluster_view.ts";
 import { LogReports } from "../../../../engine/cluster/controller/log_reports.ts";
-import type { MetadataImage } from "../../../../engine/cluster/metadata/image.ts";
+import type { BrokerImage, MetadataImage } from "../../../../engine/cluster/metadata/image.ts";
+import type { BrokerConfig } from "../../../../engine/core/config/broker_config.ts";
 import type { Uuid } from "../../../../engine/core/base/uuid.ts";
 import type { LogReport } from "../../../../engine/core/model/log_report.ts";
 import type { MonotonicMs } from "../../../../engine/core/model/offsets.ts";
@@ -53,4 +55,18 @@ test("an election waits for a report that may be on a later page, and keeps thos
     [false, 1],
     [false, 0],
   ]);
+});
+
+test("an election waits for a broker that has reported, until it is unfenced in the metadata too", () => {
+  const sessions = new BrokerSessions(WAIT_MS);
+  const reports = new LogReports(sessions, WAIT_MS);
+  const nowMs = 0 as MonotonicMs;
+  for (const id of [1, 2]) {
+    sessions.begin(id, 7, false, nowMs);
+    reports.take(id, [{ topicId, partitionIndex: 0, leaderEpoch: 4 } as LogReport], nowMs);
+  }
+  const second = { id: 2, epoch: 7, fenced: true } as BrokerImage;
+  const view = new ClusterView(image, {} as BrokerConfig, { logsOf: reports.at(image, nowMs) }).with(second);
+  const views = [view, view.with({ ...second, fenced: false })];
+  expect(views.map(({ logsOf }) => logsOf(topicId, 0).isIncomplete)).toEqual([true, false]);
 });
