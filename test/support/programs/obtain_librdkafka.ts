@@ -13,6 +13,8 @@ const PACKAGE = "@confluentinc/kafka-javascript@1.10.1";
 const FOLDER = `librdkafka-${LIBRDKAFKA_VERSION}`;
 const INSIDE = "package/deps/librdkafka";
 const BUILD_TIMEOUT_MS = 900_000;
+/** RapidJSON 1.1.0 has an invalid template that nothing instantiates. */
+const CXX_FLAGS = "-Wno-template-body";
 const PROGRAMS = ["npm", "tar", "make", "gcc", "g++"];
 
 /** librdkafka's own folder, with everything built. */
@@ -33,7 +35,7 @@ export async function obtainLibrdkafka(say: (line: string) => void): Promise<str
     say("building librdkafka and its tests, once: about two minutes");
     const jobs = `-j${cpus().length}`;
     for (const command of [
-      ["./configure", "--disable-curl", "--disable-sasl", "--disable-debug-symbols"],
+      ["./configure", "--disable-curl", "--disable-sasl", "--disable-debug-symbols", `--CXXFLAGS=${CXX_FLAGS}`],
       ["make", jobs, "libs"],
       // Optimizing the tests would take as long as building the library.
       ["env", "CFLAGS=-O0", "CXXFLAGS=-O0", "make", jobs, "-C", "tests", "build"],
