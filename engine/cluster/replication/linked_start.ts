@@ -1,4 +1,4 @@
-/** A replica that takes over from a leader of its own machine links that leader's segments, and fetches only the rest. */
+/** A replica that replaces a leader of its own machine links that leader's segments, and fetches only the rest. */
 import { ErrorCode, errorName } from "../../core/model/error_code.ts";
 import { DiskFault, KafkaError } from "../../core/model/errors.ts";
 import { sealedSegmentsRequest, sealedSegmentsResponse } from "../../core/wire/api/1003_sealed_segments.ts";

@@ -24,7 +24,7 @@ export interface SegmentList {
   readonly segments: readonly ListedSegment[];
 }
 
-/** The other replica's recovery would take the gaps of compaction or tiering for a loss, and would not know of damage. */
+/** The other replica would take the gaps of compaction or tiering for a loss, and would not know of damage. */
 export function isLinkable({ config, isDamaged, isOpen }: Log): boolean {
   return isOpen && !isDamaged && !isCompacted(config) && !config.remoteStorageEnable;
 }
