@@ -269,7 +269,7 @@ async function install(withDevelopment) {
   const missing = missingPackages(withDevelopment);
   if (missing.length === 0) return;
   const [program, ...args] = installCommand(withDevelopment);
-  say(`installing ${missing.join(", ")} (once; ${withDevelopment ? "for the tests" : "about 40 MB"}) ...`);
+  say(`installing ${missing.join(", ")} (once; ${withDevelopment ? "for the tests" : "about 90 MB"}) ...`);
   const why = await runInstallation(program, args)
     .then((code) => (code === 0 ? null : `exit code ${code}`), (error) => error.message);
   if (why !== null) throw new LaunchError(`\`${[program, ...args].join(" ")}\` in ${ROOT} failed: ${why}`);

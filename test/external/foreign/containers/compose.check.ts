@@ -1,6 +1,6 @@
 /** Compose files in the style of three Kafka images run with Millrace's, and a client reaches their published ports. */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "bun:test";
-import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { certificatePath } from "../../../support/certificates.ts";
 import { ContainerHost, whyNoCompose } from "../../../support/containers/container_host.ts";
@@ -11,7 +11,8 @@ import { until } from "../../../support/programs/until.ts";
 
 const ROOT = join(import.meta.dir, "../../../..");
 const TIMEOUT_MS = 600_000;
-const IMAGE_BYTES_MAX = 200_000_000;
+/** Besides the Bun that is compiled into it. */
+const IMAGE_BYTES_MAX = 92_000_000;
 const RECORDS = Array.from({ length: 50 }, (_, index) => `record ${index} ${"x".repeat(200)}`).sort();
 
 const whyNot = whyNoCompose() ?? (Bun.which("kcat") === null ? "no kcat on this machine" : null);
@@ -286,7 +287,8 @@ describe.skipIf(whyNot !== null)("the image", () => {
         host.podman.must("run", "--rm", "--network", "none", IMAGE, ...args);
       expect(await runImage("sh", "-c", script, "sh", ...commands)).toBe("/usr/bin/groups");
       expect(await runImage("groups", "--help")).toContain("millrace groups");
-      expect(Number(await host.podman.must("inspect", "--format", "{{.Size}}", IMAGE))).toBeLessThan(IMAGE_BYTES_MAX);
+      const imageBytes = Number(await host.podman.must("inspect", "--format", "{{.Size}}", IMAGE));
+      expect(imageBytes - statSync(process.execPath).size).toBeLessThan(IMAGE_BYTES_MAX);
     },
     TIMEOUT_MS,
   );
