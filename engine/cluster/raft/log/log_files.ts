@@ -37,6 +37,8 @@ export interface MetadataFiles {
   readonly flushMode: FlushMode;
   /** After a clean shutdown, the replay validates the batches by their CRCs. */
   readonly runEnd: RunEnd;
+  /** The commit mark counts as proof of an fsync only up to here. Absent: all of it does. */
+  readonly fsyncedOffsetMax?: number;
 }
 
 /** As in Kafka, nothing is deleted by age or size, but only below a snapshot. */
@@ -67,7 +69,7 @@ export function openMetadataFiles(files: MetadataFiles, logStartOffset: Offset):
     // The note of a killed run says nothing about Raft logs.
     runEnd: files.runEnd === "clean" ? "clean" : "unknown",
     recoveryPoint: 0 as Offset,
-    fsyncedOffset: readCommitMark(environment.disk, dir),
+    fsyncedOffset: Math.min(readCommitMark(environment.disk, dir), files.fsyncedOffsetMax ?? Infinity),
     isScannedWhole: true,
     logStartOffset,
   });

@@ -298,10 +298,13 @@ export class RaftLog {
     }
     if (bytes === 0) return false;
     if (hasMore) probe("committed metadata is applied in slices");
+    // The state's listeners may ask for the voters while a control batch is in neither list.
+    this.#controls = this.controls;
     const committed = this.#uncommitted.splice(0, batches.length);
-    if (committed.some((each) => isControlBatch(each.bytes, each.span))) this.#controls = null;
     const before = this.appliedOffset;
     this.#state.apply(batches);
+    const hasControls = committed.some((each) => isControlBatch(each.bytes, each.span));
+    if (hasControls) this.#controls = null;
     const after = this.appliedOffset;
     assert(after <= highWatermark, "uncommitted records are applied", after, highWatermark); // O1
     assert(after >= before, "the state goes back", after, before); // O1
@@ -403,18 +406,20 @@ export class RaftLog {
     await this.history.settled();
   }
 
-  /** Resolves to false if a write failed. */
+  /** Resolves to false if the files need a recovery. An observer's that only lag behind do not (O3). */
   async close(): Promise<boolean> {
     this.#cancelWatch();
+    const { environment, onFault } = this.#options;
+    let isFlushed = false;
     try {
       if (this.#fault === null) await this.#keeper.close();
-      if (this.#log.isOpen) await this.#log.close(); // a failed truncation leaves it closed
+      // A failed truncation leaves it closed.
+      if (this.#log.isOpen) isFlushed = await this.#log.close().then(() => true);
       await this.history.close();
-      return this.#fault === null;
     } catch (error) {
       this.#failed(error);
-      return false;
     }
+    return this.#fault === null || (onFault === undefined && isFlushed && environment.disk.fault === null);
   }
 
   /** A crash in `beginWith` leaves both the leader's snapshot and the records that it replaces. */
@@ -436,7 +441,9 @@ export class RaftLog {
     const { environment, onFault, settings } = this.#options;
     const flushMode = onFault === undefined ? "os" : "commit"; // O3
     const files = { environment, dir: this.#dir, partition: this.#state.partition, settings };
-    return openMetadataFiles({ ...files, flushMode, runEnd }, logStartOffset);
+    // An observer's commit mark vouches for no fsync. It needs no records that are in its state already.
+    const fsyncedOffsetMax = this.#options.replica === undefined ? this.appliedOffset : Infinity;
+    return openMetadataFiles({ ...files, flushMode, runEnd, fsyncedOffsetMax }, logStartOffset);
   }
 
   #readUncommitted(from: Offset, maxBytes: number): Uint8Array {

@@ -4,7 +4,8 @@ import { encodeRaftBatch } from "../../../../engine/cluster/metadata/log/metadat
 import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { createLogEnvironment } from "../../../../engine/storage/segment/log_environment.ts";
 import { featureLevelRecord } from "../../../../engine/cluster/metadata/image_records.ts";
-import { stampRaftBatch } from "../../../../engine/cluster/raft/log/raft_batch.ts";
+import { MetadataReplay } from "../../../../engine/cluster/metadata/log/metadata_replay.ts";
+import { ControlType, encodeControlBatch, stampRaftBatch } from "../../../../engine/cluster/raft/log/raft_batch.ts";
 import type { MetadataRecord } from "../../../../engine/cluster/metadata/records.ts";
 import { configRecord } from "../../../../engine/cluster/metadata/configs/topic_configs.ts";
 import { DataDirectoryError } from "../../../../engine/core/model/errors.ts";
@@ -194,6 +195,49 @@ describe("followed metadata", () => {
     expect(told).toEqual(["2 4:", "3 4:"]);
   });
 
+  test("closes cleanly after the disk was full for a while, and opens with what was written", async () => {
+    const disk = simulatedDisk();
+    const { log } = open(disk);
+    log.append(FIRST);
+    await log.flush();
+    disk.plan = ({ kind }) => (kind === "write" ? "ENOSPC" : "go");
+    log.append(batch(2, 1, set("2")));
+    await expect(log.flush()).rejects.toThrow("ENOSPC");
+    disk.plan = () => "go";
+    log.commitTo(at(3));
+    expect(await log.close()).toBe(true);
+    expect(open(afterPowerCut(disk), true).log.endOffset).toBe(at(2));
+  });
+
+  test("writes committed records again whose fsync has failed, although they are below its commit mark", async () => {
+    const disk = simulatedDisk();
+    const { log } = open(disk);
+    log.append(FIRST);
+    await log.flush();
+    log.append(batch(2, 1, set("x".repeat(20_000))));
+    log.commitTo(at(3));
+    await log.history.close();
+    disk.plan = ({ kind, path }) => (kind === "sync" && path.endsWith(".log") ? "EIO" : "go");
+    await expect(log.flush()).rejects.toThrow("EIO");
+    const restarted = disk.kill();
+    await open(restarted).log.flush();
+    expect(open(afterPowerCut(restarted)).log.endOffset).toBe(at(3));
+  });
+
+  test("keeps its latest voters when a listener asks for them in the middle of a commit", () => {
+    const { log } = open(simulatedDisk());
+    const voters = { type: ControlType.KRAFT_VOTERS, value: Uint8Array.of(7) };
+    log.append(Buffer.concat([FIRST, stampRaftBatch(encodeControlBatch([voters], NOW, crc32c), 2, 1 as LeaderEpoch)]));
+    const { take } = MetadataReplay.prototype;
+    const seen: number[] = [];
+    using _take = spyOn(MetadataReplay.prototype, "take").mockImplementation(function (this: MetadataReplay, read) {
+      seen.push(log.controls.length);
+      take.call(this, read);
+    });
+    log.commitTo(at(3));
+    expect([seen, log.controls.length]).toEqual([[1, 1], 1]);
+  });
+
   test("is followed in memory when the disk fails, and says so", async () => {
     const disk = simulatedDisk();
     const { log, logger, told } = open(disk);
@@ -246,8 +290,8 @@ describe("a snapshot", () => {
       { epoch: 2, startOffset: 2, endOffset: 4, stamp: 0, voterIds: [] },
     ];
     await log.beginWith(ID, leadersSnapshot(), { ...EMPTY_HISTORY, committed: spans });
-    expect(await log.close()).toBe(false);
-    const again = open(disk).log;
+    expect(await log.close()).toBe(true);
+    const again = open(disk, true).log;
     expect(again.history.committedOffset).toBeLessThanOrEqual(2);
   });
 
