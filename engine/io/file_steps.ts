@@ -199,3 +199,17 @@ export function syncDirectoryLater(disk: Disk, dir: string): Steps {
     () => disk.syncDirectoryLater(dir),
   );
 }
+
+const COPY_BYTES = 1 << 20;
+
+/** Creates `target` with the first `sizeBytes` of `source`. The caller fsyncs it. */
+export function* copy(disk: Disk, source: DiskFile, target: DiskFile, sizeBytes = Infinity): Steps {
+  const size = Math.min(sizeBytes, source.size());
+  const piece = new Uint8Array(Math.min(size, COPY_BYTES));
+  yield* create(target, "refuse");
+  for (let at = 0; at < size; at += piece.length) {
+    const length = Math.min(piece.length, size - at);
+    yield* warm(disk, source, at, length);
+    yield* write(target, [piece.subarray(0, source.read(piece, 0, length, at))], at);
+  }
+}

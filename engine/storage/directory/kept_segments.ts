@@ -1,10 +1,9 @@
 import type { Offset } from "../../core/model/offsets.ts";
 import type { Disk } from "../../io/disk.ts";
+import { copy, runSoon } from "../../io/file_steps.ts";
 import { PARTITION_METADATA_FILE } from "../log/partition_metadata.ts";
 import { listForTruncation } from "../log/recovery_files.ts";
 import { LOG_SUFFIX, segmentPath } from "../segment/segment_names.ts";
-
-const COPY_BYTES = 1024 * 1024;
 
 /**
  * Before a closed log is truncated at `offset`: puts every segment with records from there on into the new
@@ -37,14 +36,7 @@ export async function keepSegments(disk: Disk, dir: string, to: string, offset: 
 export async function copyFile(disk: Disk, from: string, to: string): Promise<void> {
   const [source, target] = [disk.file(from), disk.file(to)];
   try {
-    await target.createSoon();
-    const size = source.size();
-    const bytes = new Uint8Array(Math.min(size, COPY_BYTES));
-    for (let at = 0; at < size; at += bytes.length) {
-      const length = Math.min(bytes.length, size - at);
-      await source.warm(at, length);
-      await target.writeSoon([bytes.subarray(0, source.read(bytes, 0, length, at))], at);
-    }
+    await runSoon(copy(disk, source, target));
     await target.sync();
   } finally {
     source.close();

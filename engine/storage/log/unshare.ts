@@ -1,7 +1,6 @@
 import type { Disk } from "../../io/disk.ts";
+import { copy, runNow } from "../../io/file_steps.ts";
 import { CLEANED_SUFFIX } from "../segment/segment_names.ts";
-
-const COPY_BYTES = 1 << 20;
 
 /**
  * If the segment file has another name, replaces it with a copy of its first `sizeBytes`, durably. Returns whether it
@@ -14,12 +13,7 @@ export function unshare(disk: Disk, dir: string, path: string, sizeBytes = Infin
   const [source, target] = [disk.file(path), disk.file(copyPath)];
   try {
     disk.remove(copyPath);
-    target.create();
-    const size = Math.min(sizeBytes, source.size());
-    const piece = new Uint8Array(Math.min(size, COPY_BYTES));
-    for (let at = 0; at < size; at += piece.length) {
-      target.write([piece.subarray(0, source.read(piece, 0, Math.min(piece.length, size - at), at))], at);
-    }
+    runNow(copy(disk, source, target, sizeBytes));
     target.syncNow();
     disk.rename(copyPath, path);
   } catch (error) {

@@ -1,6 +1,6 @@
 /** A log that begins with links to another directory's segments. Neither side ever changes the other's files. */
-import { afterAll, expect, test } from "bun:test";
-import { mkdtempSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { afterAll, expect, spyOn, test } from "bun:test";
+import { cpSync, mkdtempSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DiskFault, KafkaError } from "../../../../engine/core/model/errors.ts";
@@ -95,6 +95,43 @@ test.each([
   change(`${original.dir}/${SECOND}`);
   expect(await link().catch((error: unknown) => error)).toBeInstanceOf(DiskFault);
   expect([empty.isOpen, empty.sizeBytes, empty.disk.fault, foldersIn(to.dir)]).toEqual([true, 0, null, []]);
+});
+
+test("a truncation on a full disk fails, leaves both logs whole, and succeeds later", async () => {
+  const { link, original, to } = await pair();
+  const linked = await link();
+  using _rename = spyOn(linked.disk, "rename").mockImplementationOnce((from) => {
+    throw new DiskFault("rename", from, "ENOSPC");
+  });
+  const { truncation } = to.directory;
+  expect(await truncation.truncateLog(linked, 3 as Offset).catch((error: unknown) => error)).toBeInstanceOf(DiskFault);
+  expect(readdirSync(linked.dir).filter((name) => name.endsWith(".cleaned"))).toEqual([]);
+  const reopened = truncation.reopenLog(linked);
+  expect([original, reopened].map(readValues)).toEqual([VALUES, VALUES]);
+  const truncated = await truncation.truncateLog(reopened, 3 as Offset);
+  expect([original, truncated].map(readValues)).toEqual([VALUES, VALUES.slice(0, 3)]);
+});
+
+test("a recovery that ends a log at damage in a shared segment leaves the other's later records", async () => {
+  const { link, original } = await pair();
+  const linked = await link();
+  await linked.close();
+  const damaged = readFileSync(`${original.dir}/${SECOND}`);
+  damaged[65]! ^= 1;
+  writeFileSync(`${original.dir}/${SECOND}`, damaged);
+  expect(readValues(openLog({ disk: nodeDisk(), dir: linked.dir }).log)).toEqual(["a", "b"]);
+  expect(readFileSync(`${original.dir}/${SECOND}`).equals(damaged)).toBe(true);
+});
+
+test.each([1, 2, 3, 4])("a kill at step %d of linking leaves no partition, and the source whole", async (step) => {
+  const { link, original, to } = await pair();
+  const killed = mkdtempSync(join(root, "killed-"));
+  let steps = 0;
+  await link(() => (++steps === step && cpSync(to.dir, killed, { recursive: true }), true));
+  const restarted = openDirectory({ disk: nodeDisk(), dir: killed });
+  expect([restarted.directory.hasPartition("t", 0), readValues(original)]).toEqual([false, VALUES]);
+  expect(await restarted.directory.close()).toBe(true);
+  expect([steps >= step, foldersIn(killed)]).toEqual([true, []]);
 });
 
 test("a change of the leader midway leaves no folder", async () => {
