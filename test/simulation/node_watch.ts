@@ -51,7 +51,7 @@ const RESPONSE_MS_MAX: Readonly<Record<string, number>> = {
 export class NodeWatch {
   readonly #connections = new Set<KafkaConnection>();
   readonly #calls = new Set<NodeCall>();
-  #endsAtStop = new Map<string, number>();
+  #endsAtStop = new Map<string, { topicId: string; endOffset: number }>();
   #durableAtCrash = new Map<string, number>();
   readonly #reportedDamage = new Set<string>();
   #wrong: string | null = null;
@@ -81,7 +81,15 @@ export class NodeWatch {
   closing(store: Store): void {
     this.ended();
     const open = [...store.partitions.opened()].filter(({ isGone }) => !isGone);
-    this.#endsAtStop = new Map(open.map(({ index, log, topicId }) => [`${topicId} ${index}`, log.writtenOffset]));
+    this.#endsAtStop = new Map(
+      open.map(({ index, log, topic, topicId }) => [`${topic}-${index}`, { topicId, endOffset: log.writtenOffset }]),
+    );
+  }
+
+  /** A follower goes on until the closing store stops its replication. */
+  truncated(topic: string, index: number, offset: number): void {
+    const atStop = this.#endsAtStop.get(`${topic}-${index}`);
+    if (atStop !== undefined) atStop.endOffset = Math.min(atStop.endOffset, offset);
   }
 
   /** Called just before a crash that must lose nothing. `store` is null while the node starts. */
@@ -112,7 +120,8 @@ export class NodeWatch {
       const isFetchedAgain = !isCountedOn && this.#reportedDamage.has(`${topic}-${index}`);
       if (log.logEndOffset < durable && !isFetchedAgain)
         this.#wrong ??= `${topic}-${index} was durable up to ${durable} before a crash, and ends at ${log.logEndOffset} now`;
-      const before = this.#endsAtStop.get(`${topicId} ${index}`) ?? 0;
+      const atStop = this.#endsAtStop.get(`${topic}-${index}`);
+      const before = atStop?.topicId === topicId ? atStop.endOffset : 0;
       if (log.logEndOffset >= before) continue;
       this.#wrong ??= `${topic}-${index} ended at ${before} before a clean stop, and ends at ${log.logEndOffset} now`;
     }

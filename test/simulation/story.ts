@@ -286,6 +286,7 @@ class Story {
       log(message, fields);
       if (message !== TRUNCATION_MESSAGE) return;
       const node = this.#cluster.nodes.find((one) => one.name === name)!;
+      node.watch.truncated(fields!.topic as string, fields!.partition as number, fields!.from as number);
       this.#faults.wasCut(node, fields!.topic as string, fields!.partition as number, fields!.from as number);
     };
     const warn: Logger["warn"] = (message, fields) => {
