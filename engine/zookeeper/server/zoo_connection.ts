@@ -71,6 +71,9 @@ const LONG_READS: ReadonlySet<number> = new Set([
   Op.MULTI_READ,
 ]);
 const CONNECT_BYTES_MAX = 1024;
+const SESSION_BYTES = 512;
+/** Of the memory for znodes, and in addition to it. */
+const SESSIONS_SHARE = 1 / 8;
 const TICKET_HALF = 2 ** 26;
 
 const body = new JuteWriter();
@@ -240,6 +243,7 @@ export class ZooConnection extends Connection<ZooCall> implements Watcher {
     const { random, rules } = this.#zoo;
     if (call.header.frameBytes > CONNECT_BYTES_MAX) return (this.abort("it speaks another protocol"), null);
     const request = readConnect(reader);
+    if (request.sessionId === 0 && !this.#hasRoomForSession()) return (this.close(), null);
     const password = request.sessionId === 0 ? new Uint8Array(PASSWORD_BYTES) : new Uint8Array(request.password);
     if (request.sessionId === 0) uuidToBytes(random.uuid(), password);
     // No session has an id that a double cannot hold.
@@ -250,6 +254,16 @@ export class ZooConnection extends Connection<ZooCall> implements Watcher {
     this.#waiting.push(call);
     this.#proposeAttach(call);
     return call;
+  }
+
+  /** A session outlives its connection. It has its own limit, so that a client can still come to delete znodes. */
+  #hasRoomForSession(): boolean {
+    const { memory, state } = this.#zoo;
+    const sessionsMax = Math.floor((SESSIONS_SHARE * memory.limits.bytesOf("znodes")) / SESSION_BYTES);
+    if (state.sessions.size < sessionsMax) return true;
+    const fields = { sessionsMax, peer: this.remoteAddress };
+    this.#host.logger.warn("a new ZooKeeper session is refused: clients must close theirs, or let them expire", fields);
+    return false;
   }
 
   #proposeAttach(call: ZooCall): void {

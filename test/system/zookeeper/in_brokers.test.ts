@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { metaOf } from "../../../engine/tools/shell/node_directory.ts";
-import { ZkError } from "../../../engine/zookeeper/wire/protocol.ts";
+import { Op, ZkError } from "../../../engine/zookeeper/wire/protocol.ts";
 import { millrace } from "../../support/cli/harness.ts";
 import { TIMEOUT_MS, killAll, machines } from "../../support/node/machines.ts";
 import type { Machine } from "../../support/node/machines.ts";
@@ -54,7 +54,14 @@ test(
     expect(errors).toEqual([ZkError.OK, ZkError.OK, ZkError.QUOTA_EXCEEDED, ZkError.NODE_EXISTS]);
     expect(await errorOf(client.set("/a", new Uint8Array(100_000)))).toBe(ZkError.QUOTA_EXCEEDED);
     expect([await errorOf(client.set("/a", "")), await errorOf(client.create("/c", large))]).toEqual([0, 0]);
-    client.drop();
+
+    // Sessions have their own limit: an eighth of the 128 KiB, at 512 bytes each.
+    const others = [];
+    while (others.length < 31) others.push(await ZooClient.connect(port, {}));
+    await expect(ZooClient.connect(port, {})).rejects.toThrow();
+    await node.program!.waitFor(/a new ZooKeeper session is refused.*sessionsMax=32/, TIMEOUT_MS);
+    await others.pop()!.call(Op.CLOSE_SESSION);
+    for (const each of [client, await ZooClient.connect(port, {}), ...others]) each.drop();
     expect(await node.program!.stop()).toBe(0);
   },
   TIMEOUT_MS,
