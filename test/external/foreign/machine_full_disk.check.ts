@@ -1,6 +1,6 @@
 /** On a disk that is full to the last block, a machine with several brokers does what the single node did. */
 import { expect, test } from "bun:test";
-import { rmSync, statfsSync } from "node:fs";
+import { rmSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { TIMEOUT_MS, killAll } from "../../support/node/machines.ts";
 import { eventually } from "../../support/node/nodes.ts";
@@ -12,6 +12,35 @@ import { problemsIn } from "../../support/programs/millrace.ts";
 const service = services();
 const SOON = ["--set", "log.segment.delete.delay.ms=100"];
 const LINES = Array.from({ length: 60 }, (_, at) => `${at} ${"x".repeat(200_000)}\n`).join("");
+
+test.skipIf(whyNoLoopDevices() !== null)(
+  "reassign refuses a copy that may not fit, unless it is told to ignore that",
+  async () => {
+    const fileSystem = LoopFileSystem.make("400M");
+    const node = service(join(fileSystem.mountPoint, "data"));
+    try {
+      await node.serve(2, "--create-topics", "large:1:1");
+      for (let round = 0; round < 8; round++) await node.says("produce --topic large --batch-size 250000", LINES);
+      const [[holder]] = (await node.placement("large")) as [[number]];
+      const file = `${fileSystem.mountPoint}/plan.json`;
+      const partitions = [{ topic: "large", partition: 0, replicas: [3 - holder] }];
+      writeFileSync(file, JSON.stringify({ version: 1, partitions }));
+      const command = `reassign --execute --reassignment-json-file ${file}`;
+      const { code, error } = await node.run(command);
+      expect(error).toMatch(/large-0 needs \d+ MiB of free space on broker .* give --ignore-free-space/);
+      expect([code, await node.placement("large")]).toEqual([1, [[holder]]]);
+      await node.says(`${command} --ignore-free-space`);
+      await eventually(
+        () => node.placement("large"),
+        (replicas) => Bun.deepEquals(replicas, [[3 - holder]]),
+      );
+    } finally {
+      await killAll(node);
+      fileSystem.remove();
+    }
+  },
+  TIMEOUT_MS,
+);
 
 test.skipIf(whyNoLoopDevices() !== null).each([[[1]], [[1, 3]], [[1, 3, 1]]])(
   "with the counts %j",

@@ -1,5 +1,4 @@
 /** `millrace cluster remove`: reassigns the nodes' replicas, removes them as voters, then unregisters them. */
-import type { BalanceAdmin } from "../../../cluster/balance/balance_admin.ts";
 import { keyOf } from "../../../cluster/balance/layout.ts";
 import type { BalanceBroker, Move } from "../../../cluster/balance/layout.ts";
 import { Mover, SILENCE_MS_MAX } from "../../../cluster/balance/mover.ts";
@@ -23,7 +22,7 @@ import type { Flags, Terminal } from "../../shell/command.ts";
 import { withCluster } from "../../shell/connection_flags.ts";
 import { Progress } from "../../shell/progress.ts";
 import { allPartitions, currentReassignments, electLeaders, reassign } from "../replicas/reassignments.ts";
-import { remoteBalanceAdmin } from "../replicas/remote_balance_admin.ts";
+import { tolerantAdmin } from "../replicas/remote_balance_admin.ts";
 import { parseNodeIds, selectNodes } from "./node_ids.ts";
 import { storedOrNothing } from "./stored_replicas.ts";
 import { checkVotes, planRemoval, znodeRisk } from "./removal_plan.ts";
@@ -113,10 +112,6 @@ async function moveInBatches(cluster: Cluster, removal: Removal, bar: Progress):
   };
   await new Mover(options, moves, []).moveReplicas();
   return planned.length;
-}
-
-function tolerantAdmin(cluster: Cluster): BalanceAdmin {
-  return { ...remoteBalanceAdmin(cluster), stored: (id, wanted) => storedOrNothing(cluster, id, wanted) };
 }
 
 interface Remainder {

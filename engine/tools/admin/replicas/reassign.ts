@@ -61,6 +61,7 @@ const OPTIONS: Readonly<Record<string, Flag & { readonly of: readonly Action[] }
     kind: "switch",
     help: "reject a file that changes the replication factor",
   },
+  "ignore-free-space": { of: ["execute"], kind: "switch", help: "start even if the copies may not fit on the disks" },
   "preserve-throttles": { of: ["verify", "cancel"], kind: "switch", help: "do not remove throttles" },
   json: {
     of: ["generate", "execute", "verify", "list"],

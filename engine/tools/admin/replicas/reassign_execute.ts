@@ -1,3 +1,5 @@
+import { misfitText } from "../../../cluster/balance/plan_space.ts";
+import { SpaceCheck } from "../../../cluster/balance/space_check.ts";
 import type { Cluster } from "../../../cluster/client/cluster.ts";
 import { UsageError } from "../../../core/model/errors.ts";
 import { allBrokers } from "../cluster/brokers.ts";
@@ -10,6 +12,7 @@ import type { Assignment } from "./reassignment_file.ts";
 import { CURRENT_HEADING, ROLLBACK_NOTE, nameOf, readReassignment, reassignmentText } from "./reassignment_file.ts";
 import type { Reassignment } from "./reassignments.ts";
 import { currentReassignments, reassign, replicasOf } from "./reassignments.ts";
+import { tolerantAdmin } from "./remote_balance_admin.ts";
 import { brokersMovingDirectories, moveToDirectories, wantedDirectories } from "./replica_directories.ts";
 import type { Move } from "./replication_throttles.ts";
 import { throttleDirectories, throttleMoves } from "./replication_throttles.ts";
@@ -33,6 +36,7 @@ export async function executeReassignment(cluster: Cluster, flags: Flags, termin
   const brokers = await allBrokers(cluster);
   const before = await replicasBefore(cluster, wanted);
   findBrokers(brokers, newHolders(before, wanted));
+  if (!flags.switch("ignore-free-space")) await requireSpace(cluster, underWay, before, wanted);
   const rollback = reassignmentText(await withDirectories(cluster, before, brokers));
   say(`${CURRENT_HEADING}\n\n${rollback}\n\n${ROLLBACK_NOTE}\n`);
   if (flags.switch("json")) terminal.out(`${rollback}\n`);
@@ -70,6 +74,29 @@ export async function executeReassignment(cluster: Cluster, flags: Flags, termin
   say(`Successfully started partition reassignment${plural} for ${wanted.map(nameOf).join(",")}\n`);
   await moveToDirectories(cluster, directories, timeoutMs, say);
   return 0;
+}
+
+/** The controller starts all moves at once, so they must fit together. */
+async function requireSpace(
+  cluster: Cluster,
+  underWay: readonly Reassignment[],
+  before: readonly Omit<Assignment, "logDirs">[],
+  wanted: readonly Assignment[],
+): Promise<void> {
+  const started = new Set(underWay.map(nameOf));
+  const moves = movesOf(underWay, before, wanted)
+    .filter(({ destinations }) => destinations.length > 0)
+    .map(({ destinations, partition, sources, topic }) => ({
+      topic,
+      partition,
+      from: sources,
+      to: destinations,
+      bytes: 0,
+    }));
+  const { due = [], running = [] } = Object.groupBy(moves, (move) => (started.has(nameOf(move)) ? "running" : "due"));
+  const { misfit } = await new SpaceCheck(tolerantAdmin(cluster)).admit(running, due, due.length);
+  if (misfit === null) return;
+  throw new UsageError(`${misfitText(misfit)}: move fewer partitions at a time, or give --ignore-free-space`);
 }
 
 /** A broker that only keeps its replicas may be offline, as it often is when the throttle has to be raised. */

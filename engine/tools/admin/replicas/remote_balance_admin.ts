@@ -13,6 +13,7 @@ import {
 import { alterPartitionReassignmentsRequest } from "../../../core/wire/api/45_alter_partition_reassignments.ts";
 import { describeClusterRequest } from "../../../core/wire/api/60_describe_cluster.ts";
 import { allBrokers } from "../cluster/brokers.ts";
+import { storedOrNothing } from "../cluster/stored_replicas.ts";
 import { batches } from "../topics/topic_requests.ts";
 import { allPartitions, currentReassignments, electLeaders, reassign } from "./reassignments.ts";
 
@@ -116,4 +117,9 @@ async function alter(
     if (errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
       refuseError(errorCode, `configs of ${kind} ${resourceName}`, errorMessage);
   }
+}
+
+/** A broker that does not respond, or refuses, reports no replicas and no disks. */
+export function tolerantAdmin(cluster: Cluster): BalanceAdmin {
+  return { ...remoteBalanceAdmin(cluster), stored: (id, wanted) => storedOrNothing(cluster, id, wanted) };
 }
