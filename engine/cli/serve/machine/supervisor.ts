@@ -10,6 +10,7 @@ import { keepingAlive } from "../../../io/keep_alive.ts";
 import type { Platform } from "../../../io/platform.ts";
 import { setLocalRoutes } from "../../../io/runtime/local_routes.ts";
 import { systemDisk } from "../../../io/system/disk_system.ts";
+import { findMetadataDir } from "../../../tools/salvage/directory_problems.ts";
 import { imageIn } from "../../../tools/salvage/stored_image.ts";
 import type { Terminal } from "../../../tools/shell/command.ts";
 import { isForPeople } from "../../../tools/shell/process.ts";
@@ -36,6 +37,7 @@ const REMOVAL_MS_MAX = 60_000;
 const METADATA_MS = 500;
 /** Snapshots of a running machine that are further apart than this are seen to differ. */
 const STAMP_MS = 30_000;
+const FIRST_SPREAD_MS_MAX = 5_000;
 /** Time for the last lines to reach standard error. */
 const EXIT_MS = 200;
 
@@ -133,11 +135,17 @@ class Supervisor implements Machine {
 
   /** Resolves when the cluster has removed every broker. */
   async #serve(): Promise<void> {
+    const { added, files } = this.#options.machine;
+    const disk = systemDisk({ readOnly: true });
+    const isNew = added.length > 0 && findMetadataDir(disk, files.dirsOf(FIRST_SLOT)) === null;
     await this.#start();
     if (this.#lifetime.isStopped) return;
     this.phase = "serving";
-    this.#announce();
-    await this.#settleCount();
+    const settled = this.#settleCount();
+    // A new machine has nothing to copy, and its first spread would undo the assignments of the first clients.
+    if (isNew) await this.#lifetime.within(FIRST_SPREAD_MS_MAX, settled);
+    if (!this.#lifetime.isStopped) this.#announce();
+    await settled;
     await Promise.all(this.brokers.map((broker) => broker.ended));
   }
 

@@ -87,6 +87,17 @@ test(
 );
 
 test(
+  "a new machine has spread its replicas when it is ready, so a client's assignment stays",
+  async () => {
+    const node = service();
+    await node.serve(2, "--create-topics", "events:2:1");
+    expect(node.program!.output).toMatch(/the replicas are in place[^]*^millrace ready/m);
+    await killAll(node);
+  },
+  TIMEOUT_MS,
+);
+
+test(
   "a count below a replication factor is refused, and the brokers serve until the operator decides",
   async () => {
     const node = service();
