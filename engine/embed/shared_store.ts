@@ -5,6 +5,7 @@ import { openAlone } from "../cluster/store/store_opening.ts";
 import type { StoreOptions } from "../cluster/store/store_parts.ts";
 import { systemDisk } from "../io/system/disk_system.ts";
 import { refuseMachine } from "../storage/directory/machine_directory.ts";
+import { noteLinks, refuseSharedLinks } from "../tools/inspect/shared_links.ts";
 import { RemovalWatch } from "./removal_watch.ts";
 
 /** Keyed by the real path of the data directory. */
@@ -18,7 +19,9 @@ export async function openSharedStore(options: Omit<StoreOptions, "disk">): Prom
   refuseMachine(disk, dir);
   const { store } = await STORES.share(dir, {
     async open() {
+      refuseSharedLinks(dir);
       const opened = await openAlone({ ...options, disk, dir });
+      noteLinks(dir, (text) => options.logger.warn(text));
       return { store: opened, watch: new RemovalWatch(opened, options.logger) };
     },
     join(shared) {

@@ -17,7 +17,7 @@ import type { DirectoryRecovery, Finding } from "../../tools/salvage/recover_dir
 import { Progress } from "../../tools/shell/progress.ts";
 import { findingLines, lossAcceptedBy } from "./accepted_loss.ts";
 import { forgetAges, outdatedTexts } from "./directory_ages.ts";
-import { refuseSharedLinks } from "./shared_links.ts";
+import { refuseSharedLinks } from "../../tools/inspect/shared_links.ts";
 
 /** `millrace recover`: what a killed broker left in its journal goes to the files of the logs. */
 export const recoverCommand: Command = {

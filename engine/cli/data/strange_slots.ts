@@ -4,7 +4,7 @@ import type { Disk } from "../../io/disk.ts";
 import { readMemberState } from "../../node/member_state_file.ts";
 import { META_PROPERTIES_FILE, parseMetaProperties } from "../../storage/directory/meta_properties.ts";
 import { outdatedTexts } from "./directory_ages.ts";
-import { sharedLinkTexts } from "./shared_links.ts";
+import { sharedLinkTexts } from "../../tools/inspect/shared_links.ts";
 
 /** Why these directories must not be served together. `brokers` has those of each broker, the first's first. */
 export function machineFaultTexts(disk: Disk, brokers: readonly (readonly string[])[]): string[] {

@@ -24,7 +24,7 @@ import type * as StoredUsers from "../../tools/images/stored_users.ts";
 import type * as ZooSources from "../../tools/images/zoo_sources.ts";
 import type { Flags } from "../../tools/shell/command.ts";
 import type { ZooService } from "../../zookeeper/zoo_cfg.ts";
-import { noteLinks, refuseSharedLinks } from "../data/shared_links.ts";
+import { noteLinks, refuseSharedLinks } from "../../tools/inspect/shared_links.ts";
 import type * as ClusterFlags from "./cluster_flags.ts";
 import { warnOfMissingCodecs } from "./codec_check.ts";
 import type * as DeclaredTopics from "./declared_topics.ts";

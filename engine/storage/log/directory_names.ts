@@ -138,7 +138,7 @@ export const SECURED_FILE = "millrace.secured";
 /** See cli/data/directory_ages.ts. Kafka ignores a file of this name. */
 export const AGE_FILE = "millrace.age";
 
-/** See cli/data/shared_links.ts. Kafka ignores a file of this name. */
+/** See io/system/shared_links.ts. Kafka ignores a file of this name. */
 export const LINKS_FILE = "millrace.links";
 
 /** Where the data is when neither --dir nor log.dirs names a directory. */

@@ -4,7 +4,7 @@ import { cpSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeF
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { AgeStamps, forgetAges, outdatedTexts } from "../../../engine/cli/data/directory_ages.ts";
-import { noteLinks, sharedLinkTexts } from "../../../engine/cli/data/shared_links.ts";
+import { noteLinks, sharedLinkTexts } from "../../../engine/tools/inspect/shared_links.ts";
 import { checkNewDirectory } from "../../../engine/cli/serve/machine/added_slots.ts";
 import { systemDisk } from "../../../engine/io/system/disk_system.ts";
 import { ensureFormatted } from "../../../engine/tools/shell/node_directory.ts";
