@@ -41,6 +41,7 @@ const REMEDIES: readonly Entry[] = [
   ["tools/admin/cluster/removal_plan.ts", "--zookeeper-port", repeated(ZNODES, "and is not removed")],
   ["tools/admin/replicas/reassign_execute.ts", "run --verify", repeated("system/node/cluster_command.test.ts", "a throttled reassignment")],
   ["tools/admin/replicas/reassign_execute.ts", "--additional", followed(MOVES, "is joined by another")],
+  ["tools/admin/replicas/reassign_execute.ts", "--ignore-free-space", repeated("external/foreign/machine_full_disk.check.ts", "reassign refuses a copy")],
   ["tools/admin/replicas/reassign_verify.ts", "--verify again", followed(MOVES, "verified again")],
   ["tools/admin/replicas/replica_directories.ts", "--additional", open("needs a replica that arrives after the timeout")],
   ["tools/admin/replicas/rebalance.ts", "gone for good", REMOVED],
