@@ -241,6 +241,9 @@ async function play(seed: number): Promise<void> {
 
 type Fetched = Awaited<ReturnType<Side["fetch"]>>;
 
+/** A fetch returns as soon as it has records. On a busy machine, Kafka takes over 100 ms to offer released ones. */
+const CATCH_UP_MS_MAX = 10_000;
+
 /** Lets the side that has acquired fewer records fetch until it has as many. */
 async function catchUp(sides: readonly Side[], member: number, got: readonly Fetched[]): Promise<void> {
   for (;;) {
@@ -249,7 +252,7 @@ async function catchUp(sides: readonly Side[], member: number, got: readonly Fet
     const [at, missing] = one.length < other.length ? [0, other.slice(one.length)] : [1, one.slice(other.length)];
     const redeliveries = missing.filter(([, count]) => count > 1).length;
     const fetch = (shareAcquireMode: number, maxRecords: number) =>
-      sides[at]!.fetch(member, { shareAcquireMode, maxRecords, maxWaitMs: 100 });
+      sides[at]!.fetch(member, { shareAcquireMode, maxRecords, maxWaitMs: CATCH_UP_MS_MAX });
     // Only a whole batch may reach beyond the limit of locks.
     const endsBatch = redeliveries === 0 && sides[at]!.isEndOfBatch(missing.at(-1)![0]);
     const more = await (endsBatch ? fetch(0, missing.length) : fetch(RECORD_LIMIT, redeliveries || missing.length));
