@@ -51,6 +51,7 @@ const RESPONSE_MS_MAX: Readonly<Record<string, number>> = {
 export class NodeWatch {
   readonly #connections = new Set<KafkaConnection>();
   readonly #calls = new Set<NodeCall>();
+  readonly #addingAtCrash = new Set<string>();
   #endsAtStop = new Map<string, { topicId: string; endOffset: number }>();
   #durableAtCrash = new Map<string, number>();
   readonly #reportedDamage = new Set<string>();
@@ -96,7 +97,10 @@ export class NodeWatch {
   crashing(store: Store | null): void {
     this.#durableAtCrash.clear();
     this.#reportedDamage.clear();
+    this.#addingAtCrash.clear();
     for (const { highWatermark, index, isGone, log, topicId } of store?.partitions.opened() ?? []) {
+      const adding = store!.image.topicById(topicId)?.partitions[index]?.addingReplicas ?? [];
+      if (adding.includes(store!.nodeId)) this.#addingAtCrash.add(`${topicId} ${index}`);
       const durable = Math.min(highWatermark, log.stableOffset);
       if (!isGone && log.isOpen && durable > log.localStartOffset)
         this.#durableAtCrash.set(`${topicId} ${index}`, durable);
@@ -115,9 +119,11 @@ export class NodeWatch {
         this.#wrong ??= `recovery accepted bytes of ${unwritten.file.path} that the device lacks`;
       const durable = this.#durableAtCrash.get(`${topicId} ${index}`) ?? 0;
       // A damaged replica that nobody counts on is set aside and opened again, which can happen before this check.
-      const { eligibleLeaderReplicas, isr } = store.image.topicById(topicId)!.partitions[index]!;
+      const { addingReplicas, eligibleLeaderReplicas, isr } = store.image.topicById(topicId)!.partitions[index]!;
       const isCountedOn = [...isr, ...eligibleLeaderReplicas].includes(store.nodeId);
-      const isFetchedAgain = !isCountedOn && this.#reportedDamage.has(`${topic}-${index}`);
+      // So is one that moved away and was added again while the node was down.
+      const isAddedAgain = addingReplicas.includes(store.nodeId) && !this.#addingAtCrash.has(`${topicId} ${index}`);
+      const isFetchedAgain = !isCountedOn && (isAddedAgain || this.#reportedDamage.has(`${topic}-${index}`));
       if (log.logEndOffset < durable && !isFetchedAgain)
         this.#wrong ??= `${topic}-${index} was durable up to ${durable} before a crash, and ends at ${log.logEndOffset} now`;
       const atStop = this.#endsAtStop.get(`${topic}-${index}`);
