@@ -309,6 +309,12 @@ export class Store implements MetadataAccess {
     return members.some((member) => member?.directory.wasCompacted(topic, partition) === true);
   }
 
+  /** The cleaner's checkpoint of an open log. Null: it was never compacted. */
+  cleanedUpTo({ dir, partition, topic }: Log): Offset | null {
+    const member = this.#parts.directory.memberAt(dir.slice(0, dir.lastIndexOf("/")));
+    return member!.directory.moves.cleanedUpTo(topic, partition);
+  }
+
   /** An id that no producer ever had. Throws KafkaError when none can be recorded. */
   allocateProducerId(): Promise<number> {
     return this.#producerIds.next();

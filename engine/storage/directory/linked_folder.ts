@@ -52,7 +52,7 @@ async function linkSegment(disk: Disk, segment: ListedSegment, from: string, to:
   for (const suffix of suffixes) {
     await copyFile(disk, segmentPath(from, baseOffset, suffix), segmentPath(to, baseOffset, suffix));
   }
-  // A repair replaces the log file before its indexes, so this also vouches for them.
+  // A compaction or repair removes the log file before it puts new indexes in place, so this also vouches for them.
   const identities = [await disk.identityLater(link), await disk.identityLater(original)];
   if (identities.some((each) => each !== identity) || (await disk.statSoon(link))?.sizeBytes !== sizeBytes) {
     throw new DiskFault("link", original, "ESTALE");

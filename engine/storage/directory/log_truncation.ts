@@ -194,7 +194,7 @@ export class LogTruncation {
   async #linkLog(log: Log, source: LinkSource, isWanted: () => boolean): Promise<Log> {
     const { disk } = this.#parts.environment;
     const { partition, topic, topicId } = log;
-    const { endOffset, logStartOffset } = source;
+    const { cleanedUpTo, endOffset, logStartOffset, purgedBelow } = source;
     const checkWanted = (): void => {
       const isThere = !this.#parts.isClosed() && this.#entries.findLog(topic, partition) === log && log.isOpen;
       if (!isThere || log.isOnDisk || !isWanted()) throw gone(topic, partition);
@@ -203,13 +203,18 @@ export class LogTruncation {
     const { to: prepared } = pathsFor(this.#parts, topic, partition, "delete");
     try {
       checkWanted();
+      if (cleanedUpTo >= 0 || purgedBelow > 0) await log.compaction.notePurge(purgedBelow);
       await linkFolder(disk, source, prepared, topicId, checkWanted);
       checkWanted();
       const bounds = { logStartOffset, endOffset, keptOffset: () => 0 as Offset, recoveryPoint: endOffset };
-      const linked = await this.#cutAndReopen(log, bounds, (dir) => {
+      const linked = await this.#cutAndReopen(log, bounds, async (dir) => {
         disk.removeTree(dir);
         disk.rename(prepared, dir);
-        return disk.syncDirectoryLater(this.#parts.dir);
+        await disk.syncDirectoryLater(this.#parts.dir);
+        // Not earlier: after a crash, it would be taken for true of records that are fetched instead.
+        if (cleanedUpTo < 0 || this.#entries.findLog(topic, partition) !== log) return;
+        this.#checkpoints.setCleanedUpTo(topic, partition, cleanedUpTo);
+        await this.#checkpoints.persistCleaned();
       });
       // Without it, the start after a crash would scan every linked segment.
       const isCurrent = !this.#parts.isClosed() && this.#entries.findLog(topic, partition) === linked;

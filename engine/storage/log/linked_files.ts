@@ -3,7 +3,6 @@
  *
  * Invariant: a shared file is neither truncated nor appended to. unshare.ts copies it first.
  */
-import { isCompacted } from "../../core/config/log_config.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import type { EpochEntry } from "./epoch_history.ts";
 import type { Log } from "./log.ts";
@@ -21,16 +20,20 @@ export interface SegmentList {
   readonly logStartOffset: Offset;
   readonly endOffset: Offset;
   readonly epochs: readonly EpochEntry[];
+  /** The cleaner's checkpoint, from before the listing. NO_OFFSET: the log was never compacted. */
+  readonly cleanedUpTo: Offset;
+  /** See LogCompaction. From after the listing. */
+  readonly purgedBelow: Offset;
   readonly segments: readonly ListedSegment[];
 }
 
-/** The other replica would take the gaps of compaction or tiering for a loss, and would not know of damage. */
+/** The other replica would not know of damage. That of a tiered log starts after what is in remote storage. */
 export function isLinkable({ config, isDamaged, isOpen }: Log): boolean {
-  return isOpen && !isDamaged && !isCompacted(config) && !config.remoteStorageEnable;
+  return isOpen && !isDamaged && !config.remoteStorageEnable;
 }
 
 /** Seals all records that the log has now. Null: it changed meanwhile, or has no snapshot. Rejects with a DiskFault. */
-export async function sealAndList(log: Log): Promise<SegmentList | null> {
+export async function sealAndList(log: Log, cleanedUpTo: Offset): Promise<SegmentList | null> {
   await log.roll();
   if (!isLinkable(log)) return null;
   const { compaction, disk, logStartOffset, sealedSegments } = log;
@@ -44,5 +47,6 @@ export async function sealAndList(log: Log): Promise<SegmentList | null> {
     if (identity === null) return null;
     segments.push({ baseOffset, sizeBytes, identity, hasTxnIndex });
   }
-  return isLinkable(log) && compaction.swapCount === swapCount ? { logStartOffset, endOffset, epochs, segments } : null;
+  if (!isLinkable(log) || compaction.swapCount !== swapCount) return null;
+  return { logStartOffset, endOffset, epochs, cleanedUpTo, purgedBelow: compaction.purgedBelow, segments };
 }

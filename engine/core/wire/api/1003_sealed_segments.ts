@@ -28,6 +28,9 @@ export const sealedSegmentsResponse = message({
     /** Where the last segment ends. The leader has a producer snapshot there. */
     endOffset: int64(),
     epochs: array({ epoch: int32(), startOffset: int64() }),
+    /** -1: the log was never compacted. */
+    cleanedUpTo: int64(),
+    purgedBelow: int64(),
     /** Empty if the log has to be copied. */
     segments: array({ baseOffset: int64(), sizeBytes: int64(), identity: string(), hasTxnIndex: bool() }),
   }),

@@ -30,9 +30,9 @@ async function handle(request: ValueOf<typeof sealedSegmentsRequest>, call: Call
   const isLed = (): boolean => partition?.leaderEpoch === request.leaderEpoch && partition.leadership !== null;
   if (partition === undefined || !isLed()) return nothing(ErrorCode.NOT_LEADER_OR_FOLLOWER);
   const { log } = partition;
-  if (log.sizeBytes < LINK_BYTES_MIN || !isLinkable(log) || store.wasCompacted(log)) return nothing(ErrorCode.NONE);
+  if (log.sizeBytes < LINK_BYTES_MIN || !isLinkable(log)) return nothing(ErrorCode.NONE);
   try {
-    const list = await sealAndList(log);
+    const list = await sealAndList(log, store.cleanedUpTo(log) ?? NO_OFFSET);
     return list === null || !isLed() ? nothing(ErrorCode.NONE) : { errorCode: ErrorCode.NONE, ...list };
   } catch (error) {
     if (error instanceof DiskFault || error instanceof KafkaError) return nothing(ErrorCode.KAFKA_STORAGE_ERROR);
@@ -41,5 +41,6 @@ async function handle(request: ValueOf<typeof sealedSegmentsRequest>, call: Call
 }
 
 function nothing(errorCode: ErrorCode): Response {
-  return { errorCode, logStartOffset: NO_OFFSET, endOffset: NO_OFFSET, epochs: [], segments: [] };
+  const offsets = { logStartOffset: NO_OFFSET, endOffset: NO_OFFSET, cleanedUpTo: NO_OFFSET, purgedBelow: NO_OFFSET };
+  return { errorCode, ...offsets, epochs: [], segments: [] };
 }

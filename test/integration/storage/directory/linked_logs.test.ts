@@ -4,6 +4,7 @@ import { cpSync, mkdtempSync, readFileSync, readdirSync, rmSync, statSync, write
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DiskFault, KafkaError } from "../../../../engine/core/model/errors.ts";
+import { NO_OFFSET } from "../../../../engine/core/model/offsets.ts";
 import type { Offset } from "../../../../engine/core/model/offsets.ts";
 import { formatMetaProperties } from "../../../../engine/storage/directory/meta_properties.ts";
 import { sealAndList } from "../../../../engine/storage/log/linked_files.ts";
@@ -37,7 +38,7 @@ async function pair() {
     if (value === "c") await original.roll();
     await from.add(original, value);
   }
-  const source = { ...(await sealAndList(original))!, dir: original.dir };
+  const source = { ...(await sealAndList(original, NO_OFFSET))!, dir: original.dir };
   const empty = to.log("t");
   const link = (isWanted = () => true) => to.directory.truncation.linkLog(empty, source, isWanted);
   return { empty, from, link, original, source, to };

@@ -1,6 +1,6 @@
 /** The number of brokers on a single machine changes, and no data is lost or left unserved. */
 import { expect, test } from "bun:test";
-import { cpSync, existsSync, mkdirSync, renameSync, rmSync, statSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { MachineFiles } from "../../../../engine/cli/serve/machine/machine_files.ts";
 import { TIMEOUT_MS, killAll } from "../../../support/node/machines.ts";
 import { eventually } from "../../../support/node/nodes.ts";
@@ -80,6 +80,50 @@ test(
       const read = await node.says(`consume --topic large --partition ${partition} --from-beginning --max-messages 60`);
       expect(read === lines).toBe(true);
     }
+    expect(await node.program!.stop()).toBe(0);
+    await succeeds(`millrace check --strict ${node.dir}`);
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  "a compacted partition moves by links with its cleaner's checkpoint, and survives a kill with its gaps",
+  async () => {
+    const node = service();
+    const soon = ["--set", "log.cleaner.backoff.ms=50"];
+    await node.serve(2, ...soon);
+    const configs = ["cleanup.policy=compact", "segment.bytes=1048576", "min.cleanable.dirty.ratio=0.01"];
+    await node.says(`topics --create --topic c --replica-assignment 1 --config ${configs.join(" --config ")}`);
+    const lineOf = (key: number, at: number) => `${key}:${at} ${"x".repeat(100_000)}\n`;
+    const lines = Array.from({ length: 200 }, (_, at) => lineOf(at % 3 === 0 ? at + 1 : 0, at));
+    await node.says("produce --topic c --property parse.key=true --property key.separator=:", lines.join(""));
+    const dirs = [node.dir, `${node.dir}/millrace.brokers/2`];
+    const cleanedIn = (dir: string) => {
+      const path = `${dir}/cleaner-offset-checkpoint`;
+      return Number(/^c 0 (\d+)$/m.exec(existsSync(path) ? readFileSync(path, "utf8") : "")?.[1] ?? -1);
+    };
+    const cleaned = await eventually(
+      async () => cleanedIn(dirs[0]!),
+      (offset) => offset >= 190,
+    );
+    // No further compaction replaces a file, on either broker.
+    await node.says("configs --alter --topic c --add-config min.cleanable.dirty.ratio=1");
+    const read = async () => (await node.says("consume --topic c --from-beginning -e")).match(/^\d+/gm);
+    const before = await read();
+    expect(before!.length).toBeWithin(67, 100);
+    const inodeIn = (dir: string) => statSync(`${dir}/c-0/00000000000000000000.log`).ino;
+    const inode = inodeIn(dirs[0]!);
+
+    const partitions = [{ topic: "c", partition: 0, replicas: [2] }];
+    writeFileSync(`${node.dir}.json`, JSON.stringify({ version: 1, partitions }));
+    await node.says(`reassign --execute --reassignment-json-file ${node.dir}.json`);
+    await node.until("topics --describe --topic c", /Leader: 2\tReplicas: 2\t/);
+    expect(inodeIn(dirs[1]!)).toBe(inode);
+    expect(cleanedIn(dirs[1]!)).toBeGreaterThanOrEqual(cleaned);
+    await node.program!.kill();
+    await node.serve(2, ...soon);
+    await node.untilSettled(2);
+    expect(await read()).toEqual(before);
     expect(await node.program!.stop()).toBe(0);
     await succeeds(`millrace check --strict ${node.dir}`);
   },
