@@ -121,7 +121,8 @@ function* ofPartitions(image: MetadataImage, delta: ImageDelta): Generator<Line>
 function noteLeader(image: MetadataImage, changed: ChangedPartition, note: Note): void {
   const [from, to] = [changed.before.leader, changed.now.leader];
   if (from === to) return;
-  if (isUncleanElection(changed) && changed.now.replicas.length === 1) {
+  const isOnlyReplica = changed.now.replicas.every((id) => (id === to) !== changed.before.addingReplicas.includes(id));
+  if (isUncleanElection(changed) && isOnlyReplica) {
     note(changed, "warn", "the only replica leads again after an unclean shutdown, with what its disk has", {
       brokerId: to,
     });

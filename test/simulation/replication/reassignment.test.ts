@@ -8,6 +8,8 @@ import {
   listPartitionReassignmentsRequest,
   listPartitionReassignmentsResponse,
 } from "../../../engine/core/wire/api/46_list_partition_reassignments.ts";
+import { logChanges } from "../../../engine/cluster/metadata/change_lines.ts";
+import { RecordingLogger } from "../../support/directory_harness.ts";
 import { ClusterHarness } from "../cluster_harness.ts";
 
 const ALTER = { request: alterPartitionReassignmentsRequest, response: alterPartitionReassignmentsResponse } as const;
@@ -91,4 +93,18 @@ test("a broker that was away while its replica moved deletes it when it is back"
   expect(harness.foldersAt(3, "t")).toEqual(["t-0"]);
   harness.world.wait(harness.node(3).start());
   harness.until(() => harness.foldersAt(3, "t").length === 0);
+});
+
+test("the only replica's return after a crash is no error while its successor is being added", () => {
+  const harness = new ClusterHarness(16, 3, { "flush.mode": "os" });
+  const logger = new RecordingLogger();
+  harness.createTopic("t", [[1]]);
+  harness.node(3).store!.onImage((image, delta) => logChanges(logger, image, delta));
+  harness.node(2).kill();
+  expect(reassign(harness, [2])).toBe(0);
+  harness.node(1).kill();
+  harness.until(() => harness.partition("t").leader < 0);
+  harness.world.wait(harness.node(1).start());
+  harness.until(() => logger.lines.some((line) => /leads again|unclean leader/.test(line)));
+  expect(logger.lines.filter((line) => line.startsWith("error"))).toEqual([]);
 });
