@@ -1,9 +1,9 @@
 import type { Call } from "../client/client.ts";
 import { refuseError } from "../client/coordinators.ts";
-import { NO_PAUSES } from "../../core/base/steps.ts";
-import type { Pauses } from "../../core/base/steps.ts";
 import { describeLogDirsRequest, describeLogDirsResponse } from "../../core/wire/api/35_describe_log_dirs.ts";
 import type { Fields, InputOfFields, ValueOfFields } from "../../core/wire/schema.ts";
+import { ENDLESS_TURN } from "../../io/async/turn.ts";
+import type { Turn } from "../../io/async/turn.ts";
 import { keyOf } from "./layout.ts";
 import type { BalanceBroker, Move, PartitionName } from "./layout.ts";
 import type { VolumeSpace } from "./plan_space.ts";
@@ -59,7 +59,7 @@ export interface StoredReplicas {
 export async function storedReplicas(
   broker: BrokerConnection,
   wanted: readonly PartitionName[] | null,
-  pauses: Pauses = NO_PAUSES,
+  turn: Turn = ENDLESS_TURN,
 ): Promise<StoredReplicas> {
   const topics =
     wanted &&
@@ -74,7 +74,7 @@ export async function storedReplicas(
   refuseError(errorCode, "the partition sizes");
   const sizes = new Map<string, number>();
   for (const { name: topic, partitions } of results.flatMap((result) => result.topics)) {
-    if (pauses.isOver) await pauses.next();
+    if (turn.isOver) await turn.next();
     for (const { isFutureKey, partitionIndex: partition, partitionSize } of partitions) {
       if (!isFutureKey) sizes.set(keyOf({ topic, partition }), partitionSize);
     }

@@ -1,6 +1,8 @@
 /** Reads a cluster's layout for the planner. */
-import { NO_PAUSES, eachSteps, finishNow, finishWith, mapSteps } from "../../core/base/steps.ts";
-import type { Pauses, Stepwise } from "../../core/base/steps.ts";
+import { eachSteps, finishNow, mapSteps } from "../../core/base/steps.ts";
+import type { Stepwise } from "../../core/base/steps.ts";
+import { ENDLESS_TURN } from "../../io/async/turn.ts";
+import type { Turn } from "../../io/async/turn.ts";
 import type { BalanceAdmin, RunningReassignment, StoredReplicas } from "./balance_admin.ts";
 import { keyOf } from "./layout.ts";
 import type { Layout, Move } from "./layout.ts";
@@ -17,7 +19,7 @@ const PROPAGATION_MS = 200;
 export async function survey(
   admin: BalanceAdmin,
   sleep: (ms: number) => Promise<void>,
-  pauses: Pauses = NO_PAUSES,
+  turn: Turn = ENDLESS_TURN,
 ): Promise<Survey> {
   const earlier = await admin.reassignments();
   await sleep(PROPAGATION_MS);
@@ -29,13 +31,10 @@ export async function survey(
   for (const { id, isFenced } of registered) {
     if (!isFenced) stored.set(id, await admin.stored(id, null));
   }
-  const sizes = await finishWith(pauses, largestSizesSteps(stored.values()));
+  const sizes = await turn.finish(largestSizesSteps(stored.values()));
   // Apache Kafka before 4.0 does not list fenced brokers, but their replicas reveal them.
   const holders = new Set<number>();
-  await finishWith(
-    pauses,
-    eachSteps(current, ({ replicas }) => replicas.forEach((id) => holders.add(id))),
-  );
+  await turn.finish(eachSteps(current, ({ replicas }) => replicas.forEach((id) => holders.add(id))));
   const unlisted = holders.difference(new Set(registered.map(({ id }) => id)));
   const brokers = [
     ...registered.map((each) => ({ ...each, isCordoned: each.isCordoned || stored.get(each.id)?.isCordoned === true })),
@@ -46,7 +45,7 @@ export async function survey(
     return { topic, partition, replicas: targets.get(key) ?? replicas, bytes: sizes.get(key) ?? 0 };
   });
   return {
-    layout: { brokers, partitions: await finishWith(pauses, sizing) },
+    layout: { brokers, partitions: await turn.finish(sizing) },
     running: running.map((each) => runningMove(each, sizes)),
   };
 }

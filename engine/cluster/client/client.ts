@@ -1,6 +1,4 @@
 import { assert } from "../../core/base/assert.ts";
-import { finishWith } from "../../core/base/steps.ts";
-import type { Pauses } from "../../core/base/steps.ts";
 import type { Lifetime } from "../../io/async/lifetime.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import { findApi, requestHeaderVersion, responseHeaderVersion } from "../../core/wire/apis.ts";
@@ -38,6 +36,7 @@ import { SYSTEM_DIALER } from "../../io/runtime/dialer.ts";
 import type { Dialer, TcpStream } from "../../io/tcp_stream.ts";
 import { PUSH_CORRELATION_ID } from "../../core/wire/own_tags.ts";
 import { readInt32 } from "../../core/base/int64.ts";
+import type { Turn } from "../../io/async/turn.ts";
 import { Pins } from "../../io/pins.ts";
 
 /** A request and the response that belongs to it, as declared in wire/api. */
@@ -280,11 +279,11 @@ export class Client {
   async callInTurns<Q extends Fields, S extends Fields>(
     call: Call<Q, S>,
     value: InputOfFields<Q>,
-    pauses: Pauses,
+    turn: Turn,
   ): Promise<ValueOfFields<S>> {
     const version = this.versionOf(call.request);
     const { at, bytes, end, heapLeft } = await this.#exchange(call, value, version, (reader) => reader);
-    return finishWith(pauses, decodeInSteps(call.response, version, bytes, at, end, heapLeft));
+    return turn.finish(decodeInSteps(call.response, version, bytes, at, end, heapLeft));
   }
 
   async #exchange<Q extends Fields, S extends Fields, Result>(

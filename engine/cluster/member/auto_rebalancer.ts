@@ -13,13 +13,11 @@ import { configRecord } from "../metadata/configs/topic_configs.ts";
 import { ConfigResourceType } from "../metadata/image.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import { isActive, isCordoned } from "../metadata/plans/placement.ts";
-import { finishWith } from "../../core/base/steps.ts";
-import type { Pauses } from "../../core/base/steps.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { quorumPlace } from "../../core/config/member_config.ts";
 import { KafkaError, UsageError } from "../../core/model/errors.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
-import { Turn } from "../../io/async/turn.ts";
+import { SLICE_MS, Turn, endOfTick } from "../../io/async/turn.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Dialer } from "../../io/tcp_stream.ts";
@@ -114,22 +112,16 @@ export class AutoRebalancer {
     };
     const sleep = (ms: number): Promise<void> => this.#lifetime.sleep(ms).then(() => void controller());
     const clients = new Map<number, Client>();
-    const turn = new Turn(clock);
-    const pauses: Pauses = {
-      get isOver() {
-        return turn.isOver;
-      },
-      next: () => turn.next().then(() => void controller()),
-    };
+    const turn = new Turn(clock, SLICE_MS, { pause: () => endOfTick(clock).then(() => void controller()) });
     const connect = async (id: number): Promise<Client> => {
       if (clients.get(id)?.isLost !== false) clients.set(id, await this.#connect(id));
       return clients.get(id)!;
     };
-    const admin = localBalanceAdmin(controller, image, connect, pauses);
+    const admin = localBalanceAdmin(controller, image, connect, turn);
     try {
-      const { layout, running } = await survey(admin, sleep, pauses);
+      const { layout, running } = await survey(admin, sleep, turn);
       if ((await foreignMoves(admin, running, "controller")).length > 0) return false;
-      const { moves } = await finishWith(pauses, balanceSteps(layout));
+      const { moves } = await turn.finish(balanceSteps(layout));
       const all = [...running, ...moves];
       if (all.length > 0)
         logger.info("an automatic rebalance starts", {

@@ -15,8 +15,9 @@ import { isActive, isCordoned, isReassigning } from "../metadata/plans/placement
 import { configsOfBroker } from "../metadata/configs/broker_configs.ts";
 import { configRecord } from "../metadata/configs/topic_configs.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
-import { eachSteps, finishWith } from "../../core/base/steps.ts";
-import type { Pauses, Stepwise } from "../../core/base/steps.ts";
+import { eachSteps } from "../../core/base/steps.ts";
+import type { Stepwise } from "../../core/base/steps.ts";
+import type { Turn } from "../../io/async/turn.ts";
 import { machineOf } from "../metadata/plans/machines.ts";
 
 const { BROKER, TOPIC } = ConfigResourceType;
@@ -26,7 +27,7 @@ export function localBalanceAdmin(
   controller: () => Controller,
   image: () => MetadataImage,
   connect: (brokerId: number) => Promise<Client>,
-  pauses: Pauses,
+  turn: Turn,
 ): BalanceAdmin {
   const write = async (records: (latest: MetadataImage) => MetadataRecord[]): Promise<void> => {
     await controller().change((context) => ({ records: records(context.image), results: [] }));
@@ -34,8 +35,8 @@ export function localBalanceAdmin(
   return {
     async stored(id, wanted) {
       const client = await connect(id);
-      const broker: BrokerConnection = { call: (call, value) => client.callInTurns(call, value, pauses) };
-      return storedReplicas(broker, wanted, pauses);
+      const broker: BrokerConnection = { call: (call, value) => client.callInTurns(call, value, turn) };
+      return storedReplicas(broker, wanted, turn);
     },
     brokers: () =>
       Promise.resolve(
@@ -47,8 +48,8 @@ export function localBalanceAdmin(
           isFenced: !isActive(broker),
         })),
       ),
-    partitions: (topics) => finishWith(pauses, partitionsOf(image(), topics)),
-    reassignments: () => finishWith(pauses, reassignmentsOf(image())),
+    partitions: (topics) => turn.finish(partitionsOf(image(), topics)),
+    reassignments: () => turn.finish(reassignmentsOf(image())),
     async reassign(moves) {
       const wanted = moves.map(({ partition, to, topic }) => ({ topic, partitionIndex: partition, replicas: to }));
       const { results } = await controller().change((context) => planReassignments(context, wanted, false));
@@ -58,7 +59,7 @@ export function localBalanceAdmin(
       const wanted = partitions.map(({ partition, topic }) => ({ topic, partitionIndex: partition }));
       await controller().change((context) => planElections(context, wanted, "preferred"));
     },
-    topicConfig: (name, topics) => finishWith(pauses, topicConfigOf(image(), name, topics)),
+    topicConfig: (name, topics) => turn.finish(topicConfigOf(image(), name, topics)),
     setTopicConfig: (name, values) =>
       write((latest) =>
         [...values]

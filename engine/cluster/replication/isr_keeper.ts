@@ -1,7 +1,6 @@
 import { assert } from "../../core/base/assert.ts";
 import type { IsrResponse, IsrProposal } from "../controller/alter_partition.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
-import { SlicedWork } from "../../io/async/sliced_work.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import { ErrorCode, errorName } from "../../core/model/error_code.ts";
@@ -46,7 +45,6 @@ export class IsrKeeper {
   readonly #led = new Set<Partition>();
   readonly #due = new Set<Partition>();
   readonly #cancelChecks: Cancel;
-  readonly #work: SlicedWork;
   /** Including the one that is under way. */
   #passesDue = 0;
   #isSending = false;
@@ -55,7 +53,6 @@ export class IsrKeeper {
   constructor(options: IsrKeeperOptions) {
     this.#lifetime = new Lifetime(options.clock);
     this.#options = options;
-    this.#work = new SlicedWork(options.clock);
     this.#cancelChecks = options.clock.every(options.lagMsMax / 2, () => this.lookAtAll());
   }
 
@@ -87,7 +84,7 @@ export class IsrKeeper {
   async #lookAtAll(): Promise<void> {
     while (this.#passesDue > 0 && !this.#lifetime.isStopped) {
       this.#passesDue = 1;
-      await this.#work.run(this.#led, (partition) => {
+      await this.#lifetime.turn().each(this.#led, (partition) => {
         // The high watermark may be waiting for a follower outside the ISR that can no longer join it.
         partition.isrMoved();
         this.look(partition);
@@ -98,7 +95,6 @@ export class IsrKeeper {
 
   stop(): void {
     this.#lifetime.stop();
-    this.#work.stop();
     this.#cancelChecks();
   }
 

@@ -1,5 +1,5 @@
 import type { Uuid } from "../../core/base/uuid.ts";
-import { SlicedWork } from "../../io/async/sliced_work.ts";
+import { Turn } from "../../io/async/turn.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { LogDirectories } from "../../storage/directory/log_directories.ts";
 
@@ -11,10 +11,10 @@ export interface StoredPartition {
 }
 
 /** Reads in slices, because a controller in this process has to respond meanwhile. Rejects with DiskFault. */
-export async function readStoredPartitions(directory: LogDirectories, clock: Clock): Promise<StoredPartition[]> {
-  const stored: StoredPartition[] = [];
-  await new SlicedWork(clock).run([...directory.partitions()], ({ partition, topic }) => {
-    stored.push({ topic, partition, topicId: directory.topicIdOnDisk(topic, partition) });
-  });
-  return stored;
+export function readStoredPartitions(directory: LogDirectories, clock: Clock): Promise<StoredPartition[]> {
+  return new Turn(clock).map([...directory.partitions()], ({ partition, topic }) => ({
+    topic,
+    partition,
+    topicId: directory.topicIdOnDisk(topic, partition),
+  }));
 }

@@ -12,7 +12,6 @@ import { openObjects, storeSetup } from "../../io/objects/open_objects.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
 import type { RemotePart } from "../../storage/partition/remote_part.ts";
 import { Semaphore } from "../../io/async/semaphore.ts";
-import { SlicedWork } from "../../io/async/sliced_work.ts";
 import type { MetadataImage, TopicImage } from "../metadata/image.ts";
 import { topicsWithCopies } from "../metadata/configs/tiered_topics.ts";
 import { Catalog } from "./catalog/catalog.ts";
@@ -99,7 +98,6 @@ export class Tier {
   #busy = new Set<ReplicaJobs>();
   /** The last visit of all replicas. */
   #walked: { readonly atMs: number; readonly image: MetadataImage; readonly isOwner: boolean } | null = null;
-  readonly #slices: SlicedWork;
   #isVisiting = false;
   #cancelTicks: Cancel = () => {};
 
@@ -108,7 +106,6 @@ export class Tier {
     const settings = config.remote!;
     const permits = (name: TieringConfigName): Semaphore => new Semaphore(Number(config.effectiveText(name)));
     const { clock, random } = host.environment;
-    this.#slices = new SlicedWork(clock);
     const setup = storeSetup(settings.address);
     const direct = new DirectTransfers(objects ?? openObjects(setup, clock, random), clock);
     // An object store injected by the platform is not accessible from other threads.
@@ -176,7 +173,6 @@ export class Tier {
   /** The owner must also close the partitions and broker connections that running jobs wait for. */
   async stop(): Promise<void> {
     this.#cancelTicks();
-    this.#slices.stop();
     await this.#context.stop();
     await this.#downloads.cache.clear();
   }
@@ -311,7 +307,7 @@ export class Tier {
     if (walksAll) this.#walked = { atMs: nowMs, image, isOwner };
     this.#busy = new Set();
     this.#isVisiting = true;
-    await this.#slices.run(walksAll ? this.#replicas() : busy, (jobs) => this.#visit(jobs));
+    await this.#context.turn().each(walksAll ? this.#replicas() : busy, (jobs) => this.#visit(jobs));
     this.#isVisiting = false;
   }
 

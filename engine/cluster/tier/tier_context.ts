@@ -6,6 +6,7 @@ import type { TieringConfigName } from "../../core/config/tiering_config.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
+import type { Turn } from "../../io/async/turn.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
@@ -72,6 +73,10 @@ export class TierContext {
 
   get isStopped(): boolean {
     return this.#lifetime.isStopped;
+  }
+
+  turn(): Turn {
+    return this.#lifetime.turn();
   }
 
   number(name: TieringConfigName): number {

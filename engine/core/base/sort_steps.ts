@@ -1,4 +1,4 @@
-/** A merge sort as a generator, so that its caller can yield to the event loop (`finishInTurns`). */
+/** A merge sort as a generator, so that its caller can yield to the event loop (`Turn.finish`). */
 
 /** The items that one step sorts or merges. */
 const ITEMS_PER_STEP = 1_024;

@@ -1,28 +1,12 @@
-/** Long computations as generators, which one caller runs at once and another between other work. */
+/** Long computations as generators, which one caller runs at once and another with `Turn.finish`. */
 
 export type Stepwise<Result = void> = Generator<void, Result, undefined>;
-
-/** Decides when a computation pauses. A `Turn` is one. */
-export interface Pauses {
-  readonly isOver: boolean;
-  next(): Promise<void>;
-}
-
-/** For a process that has nothing else to do. */
-export const NO_PAUSES: Pauses = { isOver: false, next: () => Promise.resolve() };
 
 /** A step through many nested generators costs as much as a few cheap items. */
 const ITEMS_PER_STEP = 128;
 
 export function finishNow<Result>(steps: Iterator<unknown, Result>): Result {
   for (let step = steps.next(); ; step = steps.next()) if (step.done === true) return step.value;
-}
-
-export async function finishWith<Result>(pauses: Pauses, steps: Iterator<unknown, Result>): Promise<Result> {
-  for (let step = steps.next(); ; step = steps.next()) {
-    if (step.done === true) return step.value;
-    if (pauses.isOver) await pauses.next();
-  }
 }
 
 /** For items that cost microseconds. */

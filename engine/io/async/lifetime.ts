@@ -1,4 +1,5 @@
 import type { Cancel, Clock } from "../clock.ts";
+import { SLICE_MS, Turn } from "./turn.ts";
 import { ignore, within } from "./wait.ts";
 
 /** Owns the timers, sleeps and background tasks of one component, so that a single `stop` ends them all. */
@@ -60,6 +61,11 @@ export class Lifetime {
       const cancel = this.after(ms, wake);
       this.#sleepers.add(wake);
     });
+  }
+
+  /** A turn for upkeep, which sleeps between its slices. A longer `pauseMs` leaves more of the processor to others. */
+  turn(pauseMs = 0): Turn {
+    return new Turn(this.#clock, SLICE_MS, { pause: () => this.sleep(pauseMs), owner: this });
   }
 
   wake(): void {

@@ -3,7 +3,7 @@ import type {
   AlteredResource, FullAlteration, IncrementalAlteration,
 } from "../../cluster/metadata/plans/plan_configs.ts";
 import type { NodeCall } from "./call.ts";
-import { mapInTurns } from "./turns.ts";
+import { requestTurn } from "./turns.ts";
 
 /** A part takes a few milliseconds; one value full of patterns, which are compiled, two hundred. */
 const PART_RESOURCES_MAX = 500;
@@ -20,18 +20,18 @@ export async function alterInParts<Resource extends FullAlteration | Incremental
 ): Promise<AlteredResource[]> {
   const { clock } = call.services;
   const counts = new Map<string, number>();
-  const keys = await mapInTurns(clock, resources, (resource) => {
+  const keys = await requestTurn(clock).map(resources, (resource) => {
     const key = resourceKey(resource);
     counts.set(key, (counts.get(key) ?? 0) + 1);
     return key;
   });
   const [unique, repeated]: Resource[][] = [[], []];
-  await mapInTurns(clock, resources.entries(), ([at, resource]) =>
+  await requestTurn(clock).each(resources.entries(), ([at, resource]) =>
     (counts.get(keys[at]!) === 1 ? unique : repeated).push(resource));
   const parts = partsOf(unique);
   // A broker of a cluster alters nothing itself: only the levels of its loggers, which are not among these.
   const wanted = [...parts, repeated].filter((part) => part.length > 0);
-  const altered = await mapInTurns(call.services.clock, wanted, alter);
+  const altered = await requestTurn(call.services.clock).map(wanted, alter);
   return altered.flat();
 }
 

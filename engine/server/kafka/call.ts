@@ -39,7 +39,7 @@ import type { LaneKey } from "../net/request_memory.ts";
 import type { ServerMemory } from "../net/server.ts";
 import { decodeInSteps, encodeInSteps, hasMoreElements } from "../../core/wire/step_codec.ts";
 import { DECODED_AT_ONCE_BYTES_MAX, ENCODED_AT_ONCE_ELEMENTS_MAX } from "../net/broker_limits.ts";
-import { finishInTurns } from "./turns.ts";
+import { requestTurn } from "./turns.ts";
 
 /** What the handlers on every listener work with, a broker's or a controller's. */
 export interface NodeServices {
@@ -403,7 +403,7 @@ function declaredApi<Q extends Fields, R extends Fields, S extends NodeServices>
       if (isAtOnce) return respond(decodeBody(request, call, frame, bodyAt), call);
       const { bytes, end, start } = joinFrame(frame);
       const steps = decodeInSteps(request, call.version, bytes, start + bodyAt - frame.start, end);
-      finishInTurns(call.services.clock, steps)
+      requestTurn(call.services.clock).finish(steps)
         .then((asked) => respond(asked, call))
         .catch((error: unknown) => failCall(call, error));
     },
@@ -420,7 +420,7 @@ export async function answerInTurns<F extends Fields>(
   // The throttle time is part of the bytes, so it cannot wait until they are sent.
   if (quotas !== null) call.throttle(quotas.charge(call));
   const steps = encodeInSteps(message, call.version, { ...value, throttleTimeMs: call.throttleMs });
-  const segments = await finishInTurns(clock, steps);
+  const segments = await requestTurn(clock).finish(steps);
   call.answer({ writeBody: (writer) => segments.forEach((segment) => writer.insert(segment)) });
 }
 

@@ -14,7 +14,7 @@ import {
   FETCHED_AT_ONCE_PARTITIONS_MAX, FETCH_SESSION_IDLE_MS, FETCH_SESSION_PARTITIONS_MAX, FETCH_SESSION_STRAYS_MAX,
   FETCH_SESSION_PARTITION_BYTES,
 } from "../net/broker_limits.ts";
-import { finishInTurns } from "./turns.ts";
+import { requestTurn } from "./turns.ts";
 
 /** Session id and epochs of a request (KIP-227). */
 export const NO_SESSION = 0;
@@ -473,7 +473,7 @@ export class FetchSessionCache {
     this.#sessions.delete(id);
     this.#partitionCount -= session.size;
     if (session.size <= FETCHED_AT_ONCE_PARTITIONS_MAX) finishNow(session.close());
-    else void finishInTurns(this.#clock, session.close());
+    else void requestTurn(this.#clock).finish(session.close());
   }
 
   /** The broker stops: nothing of it is to hang on partitions that go on. */

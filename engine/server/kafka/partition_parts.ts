@@ -1,6 +1,6 @@
 import type { Outcome } from "../../cluster/metadata/plans/plan.ts";
 import type { NodeCall } from "./call.ts";
-import { mapInTurns } from "./turns.ts";
+import { requestTurn } from "./turns.ts";
 
 /** A chunk of this size takes a few milliseconds to plan. */
 const PART_PARTITIONS_MAX = 1_000;
@@ -22,9 +22,9 @@ export async function changePartitions<Requested>(
 ): Promise<(readonly Outcome[])[]> {
   const { clock } = call.services;
   const outcomes: Outcome[] = [];
-  await mapInTurns(clock, partsOf(topics), async (part) => outcomes.push(...(await change(part))));
+  await requestTurn(clock).each(partsOf(topics), async (part) => outcomes.push(...(await change(part))));
   let at = 0;
-  return mapInTurns(clock, topics, ({ partitions }) => outcomes.slice(at, (at += partitions.length)));
+  return requestTurn(clock).map(topics, ({ partitions }) => outcomes.slice(at, (at += partitions.length)));
 }
 
 function* partsOf<Requested>(

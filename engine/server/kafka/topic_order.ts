@@ -2,7 +2,7 @@
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import type { Clock } from "../../io/clock.ts";
 import { compareText, mergeSteps, sortSteps } from "../../core/base/sort_steps.ts";
-import { finishInTurns } from "./turns.ts";
+import { requestTurn } from "./turns.ts";
 
 /** Each of these changes moves half the list, which for so few is cheaper than comparing every name. */
 const SPLICED_MAX = 32;
@@ -21,7 +21,7 @@ export async function topicNamesInOrder(
   image: MetadataImage,
 ): Promise<readonly string[]> {
   const latest = ORDERS.get(store) ?? Promise.resolve({ topics: null, names: [] });
-  const updated = latest.then((order) => finishInTurns(clock, update(order, image)));
+  const updated = latest.then((order) => requestTurn(clock).finish(update(order, image)));
   ORDERS.set(store, updated);
   return (await updated).names;
 }

@@ -1,4 +1,3 @@
-import { finishWith } from "../../core/base/steps.ts";
 import type { Clock } from "../../io/clock.ts";
 import { Turn, endOfTick } from "../../io/async/turn.ts";
 import { TURN_MS_MAX } from "../net/broker_limits.ts";
@@ -27,29 +26,9 @@ export function everythingOnce<Asked extends { readonly groupId: string; readonl
   return once(groups, (asked) => (asked.topics === null ? asked.groupId : asked));
 }
 
-/**
- * Does something for each item, one after another, and lets other connections have their turn whenever
- * it has kept the loop for TURN_MS_MAX: for requests that may name thousands of things which each cost a
- * look at the disk.
- */
-export async function mapInTurns<Item, Result>(
-  clock: Clock,
-  items: Iterable<Item>,
-  work: (item: Item) => Result | Promise<Result>,
-): Promise<Result[]> {
-  const results: Result[] = [];
-  const turn = new Turn(clock, TURN_MS_MAX);
-  for (const item of items) {
-    const result = work(item);
-    results.push(result instanceof Promise ? await result : result);
-    if (turn.isOver) await turn.next();
-  }
-  return results;
-}
-
-/** Runs a generator to its end and returns its result. It yields to the event loop only where the generator pauses. */
-export function finishInTurns<Result>(clock: Clock, steps: Iterator<unknown, Result>): Promise<Result> {
-  return finishWith(new Turn(clock, TURN_MS_MAX), steps);
+/** For a request that may name thousands of things, each of which may cost a look at the disk. */
+export function requestTurn(clock: Clock): Turn {
+  return new Turn(clock, TURN_MS_MAX);
 }
 
 /** `once` for lists that may be as long as the cluster is large. */
@@ -60,7 +39,7 @@ export async function onceInTurns<Item>(
 ): Promise<Item[]> {
   const seen = new Set<unknown>();
   const first: Item[] = [];
-  await mapInTurns(clock, items, (item) => {
+  await requestTurn(clock).each(items, (item) => {
     if (seen.size < seen.add(keyOf(item)).size) first.push(item);
   });
   return first;

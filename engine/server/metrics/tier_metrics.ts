@@ -1,5 +1,4 @@
 import type { Tier } from "../../cluster/tier/tier.ts";
-import { finishWith } from "../../core/base/steps.ts";
 import type { Turn } from "../../io/async/turn.ts";
 import type { Allowance } from "./allowance.ts";
 import type { Exposition } from "./exposition.ts";
@@ -9,7 +8,7 @@ export async function addTier(page: Exposition, tier: Tier, topics: Allowance, t
   const lag = page.gauge("millrace_remote_copy_lag_bytes", "Segments of led partitions that are due to be copied");
   const delayed = page.gauge("millrace_remote_copy_delayed_bytes", "Segments of led partitions that a copy lag delays");
   const stored = page.gauge("millrace_remote_bytes", "Bytes of led partitions in remote storage");
-  for (const [topic, { delayedBytes, lagBytes, remoteBytes }] of await finishWith(turn, tier.topicFigures())) {
+  for (const [topic, { delayedBytes, lagBytes, remoteBytes }] of await turn.finish(tier.topicFigures())) {
     if (!topics.take()) continue;
     if (turn.isOver) await turn.next();
     lag.add(lagBytes, { topic });

@@ -19,7 +19,7 @@ import type { DirectoryCheckpoints } from "../log/directory_checkpoints.ts";
 import type { Log } from "../log/log.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
 import type { SealedSegment } from "../segment/sealed_segment.ts";
-import { SlicedWork } from "../../io/async/sliced_work.ts";
+import { Lifetime } from "../../io/async/lifetime.ts";
 import { enforceAndTell } from "../log/logged_retention.ts";
 import { trimFront } from "./trim_front.ts";
 
@@ -86,14 +86,13 @@ export class LogCleaner {
   /** Their files are being copied, and have to stay as they are. */
   readonly #left = new Set<Log>();
   readonly #whenFree = new Map<Log, () => void>();
-  readonly #slices: SlicedWork;
+  readonly #lifetime: Lifetime;
   readonly #workers = new Set<Promise<void>>();
   /** Worth a cleaning at the last look, the dirtiest last. A look after each cleaning would take quadratic time. */
   #ranked: DirtyLog[] = [];
   #lookedAtMs = -Infinity;
   #cancelWait: Cancel = () => {};
   #isStarted = false;
-  #isStopped = false;
   #cleanings = 0;
   #backlogBytes = 0;
   #longestSliceMs = 0;
@@ -101,7 +100,7 @@ export class LogCleaner {
   constructor(options: LogCleanerOptions, settings: CleanerSettings) {
     this.#options = options;
     this.#settings = settings;
-    this.#slices = new SlicedWork(options.environment.clock);
+    this.#lifetime = new Lifetime(options.environment.clock);
     const { background, clock } = options.environment;
     this.#budget = new CleaningBudget(clock, settings.ioBytesPerSecond, background);
   }
@@ -132,7 +131,7 @@ export class LogCleaner {
   configure(settings: CleanerSettings): void {
     this.#settings = settings;
     this.#budget.bytesPerSecond = settings.ioBytesPerSecond;
-    if (this.#isStarted && !this.#isStopped) this.#wait();
+    if (this.#isStarted && !this.#lifetime.isStopped) this.#wait();
   }
 
   start(): void {
@@ -142,9 +141,8 @@ export class LogCleaner {
 
   /** Calls every cleaning off and waits until they have let go of their files. */
   async stop(): Promise<void> {
-    this.#isStopped = true;
+    this.#lifetime.stop();
     this.#cancelWait();
-    this.#slices.stop();
     for (const pace of this.#running.values()) pace.abort();
     await Promise.all(this.#workers);
   }
@@ -192,7 +190,7 @@ export class LogCleaner {
     const { activeBaseOffset: endOffset, partition, topic } = log;
     for (let isFirst = true; ; isFirst = false) {
       this.#postponed.delete(log);
-      const isFree = log.isOpen && !this.#isStopped && !this.#running.has(log) && !this.#left.has(log);
+      const isFree = log.isOpen && !this.#lifetime.isStopped && !this.#running.has(log) && !this.#left.has(log);
       if (isFree && !this.#uncleanable.has(log)) {
         const range = this.#rangeOf(log, log.expiryMs);
         if (range.dirtyBytes === 0 || range.firstDirtyOffset >= Math.min(endOffset, range.endOffset)) return;
@@ -225,7 +223,7 @@ export class LogCleaner {
    * again.
    */
   async exclusively<Result>(log: Log, pace: CleaningPace, repair: () => Promise<Result>): Promise<Result> {
-    if (this.#isStopped || this.#running.has(log) || this.#left.has(log)) {
+    if (this.#lifetime.isStopped || this.#running.has(log) || this.#left.has(log)) {
       throw new CleaningAborted("the log is being compacted or moved");
     }
     this.#running.set(log, pace);
@@ -256,14 +254,14 @@ export class LogCleaner {
     this.#cancelWait();
     this.#cancelWait = clock.after(this.#settings.backoffMs, () => {
       void this.cleanNow().then(() => {
-        if (!this.#isStopped) this.#wait();
+        if (!this.#lifetime.isStopped) this.#wait();
       });
     });
   }
 
   #hire(): void {
     const { enabled, threads } = this.#settings;
-    while (enabled && !this.#isStopped && this.#workers.size < threads) {
+    while (enabled && !this.#lifetime.isStopped && this.#workers.size < threads) {
       const work = this.#work().finally(() => this.#workers.delete(work));
       this.#workers.add(work);
     }
@@ -280,7 +278,7 @@ export class LogCleaner {
     await this.#options.checkpoints.writeCleaned();
     // Compacted logs are looked after here, too, and not only when all others are.
     const nowMs = environment.expiry.earliestMs();
-    await this.#slices.run(logs(), (log) => {
+    await this.#lifetime.turn().each(logs(), (log) => {
       if (!isCompacted(log.config) || !log.isOpen || environment.disk.fault !== null) return null;
       if (log.retention.mayBeDue(nowMs)) return this.#deleteExpired(log);
       return this.#needsNothing(log) && this.#options.dismiss(log);
@@ -306,7 +304,7 @@ export class LogCleaner {
   async #look(): Promise<void> {
     const { environment, logs } = this.#options;
     const candidates: DirtyLog[] = [];
-    await this.#slices.run(logs(), (log) => {
+    await this.#lifetime.turn().each(logs(), (log) => {
       const candidate = this.#candidate(log);
       if (candidate !== null) candidates.push(candidate);
     });
@@ -316,7 +314,7 @@ export class LogCleaner {
   }
 
   #takeRanked(): TakenLog | null {
-    if (this.#isStopped || this.#options.environment.disk.fault !== null) return null;
+    if (this.#lifetime.isStopped || this.#options.environment.disk.fault !== null) return null;
     for (let next = this.#ranked.pop(); next !== undefined; next = this.#ranked.pop()) {
       const now = this.#running.has(next.log) ? null : this.#candidate(next.log);
       if (now === null || !isDirtyEnough(now.range, now.config)) continue;

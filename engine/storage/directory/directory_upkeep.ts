@@ -21,7 +21,8 @@ import { recoverySummary } from "./recovery_summary.ts";
 import type { ReplicaCopies } from "../scrub/copy_stream.ts";
 import { SCRUB_SETTINGS_DEFAULTS } from "../scrub/scrub_settings.ts";
 import type { ScrubSettings } from "../scrub/scrub_settings.ts";
-import { SlicedWork } from "../../io/async/sliced_work.ts";
+import { eachSteps } from "../../core/base/steps.ts";
+import { Lifetime } from "../../io/async/lifetime.ts";
 import type { SpaceGuard } from "./space_guard.ts";
 import { tidyLogs } from "./tidy_logs.ts";
 import { PRODUCER_BYTES } from "../producers/producer_state.ts";
@@ -126,7 +127,7 @@ export interface UpkeepOptions {
  */
 export class DirectoryUpkeep {
   readonly #options: UpkeepOptions;
-  readonly #work: SlicedWork;
+  readonly #lifetime: Lifetime;
   readonly #timers: Cancel[] = [];
   readonly #running = new Map<string, Promise<void>>();
   /** Per log: its written offset when its indexes were last saved. */
@@ -135,7 +136,6 @@ export class DirectoryUpkeep {
   #source: PartitionSource | null = null;
   /** By pass, since it last began. */
   readonly #failures = new Map<string, Problem[]>();
-  #isStopped = false;
   #recovered: Promise<void> = Promise.resolve();
   #longLogsOpened: Promise<void> = Promise.resolve();
 
@@ -143,7 +143,7 @@ export class DirectoryUpkeep {
     this.#options = options;
     options.environment.stateMemory.track("producers", () =>
       options.logs.maybeWithProducers().reduce((sum, { producers }) => sum + PRODUCER_BYTES * producers.size, 0));
-    this.#work = new SlicedWork(options.environment.clock);
+    this.#lifetime = new Lifetime(options.environment.clock);
   }
 
   start(source: PartitionSource): void {
@@ -180,7 +180,7 @@ export class DirectoryUpkeep {
       }),
     );
     this.#every(settings.producerExpirationIntervalMs, () =>
-      this.#once("producer expiration", () => this.#work.run(this.#expireProducers(), ignore)),
+      this.#once("producer expiration", () => this.#lifetime.turn().each(this.#expireProducers(), ignore)),
     );
     this.#timers.push(
       clock.after(settings.retentionFirstCheckMs, () => {
@@ -210,9 +210,8 @@ export class DirectoryUpkeep {
 
   /** Ends all passes. What is under way at the disk is waited for. */
   async stop(): Promise<void> {
-    this.#isStopped = true;
+    this.#lifetime.stop();
     for (const cancel of this.#timers.splice(0)) cancel();
-    this.#work.stop();
     await Promise.all([...this.#running.values(), this.#options.space.looking]);
   }
 
@@ -221,7 +220,7 @@ export class DirectoryUpkeep {
       this.#failures.delete("tidy");
       this.#failures.delete("indexes");
       const quiet: Log[] = [];
-      await this.#work.run(this.#options.logs.maybeUntidy(), (log) => {
+      await this.#lifetime.turn().each(this.#options.logs.maybeUntidy(), (log) => {
         if (!log.isOpen) return;
         if (log.isOnDisk && this.#saved.get(log) !== log.writtenOffset) return this.#saveIndexes(log);
         if (!log.upkeep.isTidy) quiet.push(log);
@@ -247,7 +246,8 @@ export class DirectoryUpkeep {
       // Its files await an fsync, and after a crash that may hold for every log.
       if (log.upkeep.isJustRecovered) recovered.push(log);
     });
-    const mayTidy = !this.#isStopped && this.#options.environment.disk.fault === null && !this.#failures.has("tidy");
+    const mayTidy =
+      !this.#lifetime.isStopped && this.#options.environment.disk.fault === null && !this.#failures.has("tidy");
     if (recovered.length > 0 && mayTidy) void this.#once("recovered logs", () => this.#tidy(recovered));
   }
 
@@ -263,7 +263,7 @@ export class DirectoryUpkeep {
 
   async #tidy(quiet: readonly Log[]): Promise<void> {
     try {
-      await tidyLogs(quiet, this.#work, (log) => {
+      await tidyLogs(quiet, this.#lifetime, (log) => {
         this.#saved.delete(log);
         this.#makeIdle(log);
       });
@@ -274,15 +274,18 @@ export class DirectoryUpkeep {
 
   /** Not for one that is being cut: what it says is over. */
   #forActiveLogs(action: (log: Log) => Soon<void>): Promise<void> {
-    return this.#work.run(this.#options.logs.active(), (log) => log.isOpen && action(log));
+    return this.#lifetime.turn().each(this.#options.logs.active(), (log) => log.isOpen && action(log));
   }
 
   /** Log starts as they are now: rejects with the DiskFault when they could not be written. */
   async persistLogStarts(): Promise<void> {
-    await this.#forActiveLogs((log) => {
+    const noting = eachSteps(this.#options.logs.active(), (log) => {
+      if (!log.isOpen) return;
       this.#noteHighWatermark(log);
       this.#noteLogStart(log);
     });
+    // The caller relies on every log's start, so a stop must not skip any, as it would in `each`.
+    await this.#lifetime.turn().finish(noting);
     await this.#options.checkpoints.persistLogStarts();
   }
 
@@ -348,21 +351,21 @@ export class DirectoryUpkeep {
     void this.#once("retention", async () => {
       this.#failures.delete("retention");
       const unfinished: Log[] = [];
-      await this.#work.run(entries(), (entry) => {
+      await this.#lifetime.turn(RETENTION_PAUSE_MS).each(entries(), (entry) => {
         if (environment.disk.fault !== null || !this.#mayExpire(entry)) return null;
         const log = this.#opened(entry);
         return log && andThen(this.#deleteOldest(log, 0), (isMoreDue) => isMoreDue && unfinished.push(log));
-      }, RETENTION_PAUSE_MS);
+      });
       for (const log of await this.#deleteFirstOfEach(unfinished)) await this.#deleteRest(log);
     });
   }
 
   /** One write of the checkpoint covers all their new starts or fronts. Returns those with more to delete. */
   async #deleteFirstOfEach(logs: readonly Log[]): Promise<Log[]> {
-    await this.#work.run(logs, (log) => log.isOpen && this.#noteLogStart(log));
+    await this.#lifetime.turn().each(logs, (log) => log.isOpen && this.#noteLogStart(log));
     const unfinished: Log[] = [];
     const deleteOldest = (log: Log) => andThen(this.#deleteOldest(log), (isDue) => isDue && unfinished.push(log));
-    if (!this.#isStopped) await this.#work.run(logs, deleteOldest, RETENTION_PAUSE_MS);
+    if (!this.#lifetime.isStopped) await this.#lifetime.turn(RETENTION_PAUSE_MS).each(logs, deleteOldest);
     return unfinished;
   }
 
@@ -379,10 +382,10 @@ export class DirectoryUpkeep {
   /** A segment goes once the one before is gone for good; nobody waits for the sync that says so. */
   async #deleteRest(log: Log): Promise<void> {
     try {
-      while (!this.#isStopped && log.isOpen) {
+      while (!this.#lifetime.isStopped && log.isOpen) {
         await log.retention.deletionSync;
         const countMax = Math.ceil(log.sealedSegments.length / SEGMENTS_PER_DELETION) || 1;
-        if (this.#isStopped || !await this.#deleteOldest(log, countMax)) return;
+        if (this.#lifetime.isStopped || !await this.#deleteOldest(log, countMax)) return;
       }
     } catch (error) {
       this.#tell(log, "retention", error);
@@ -415,7 +418,7 @@ export class DirectoryUpkeep {
   /** Those of a clean stop. Retention and the scrub, too, would take long over the files of a closed one. */
   #openLongLogs(): Promise<void> {
     const openIfLong = (entry: UpkeepEntry): unknown => entry.needsRecovery || this.openIfLong(entry);
-    return this.#work.run(this.#options.entries(), openIfLong, RECOVERY_PAUSE_MS);
+    return this.#lifetime.turn(RECOVERY_PAUSE_MS).each(this.#options.entries(), openIfLong);
   }
 
   /** Opens a closed log with many segments in slices. Returns null for any other log. */
@@ -424,11 +427,11 @@ export class DirectoryUpkeep {
     if (this.#opening.has(entry)) return this.#opening.get(entry)!;
     // A segment has at least one offset.
     if (checkpoints.of(entry.topic, entry.partition).recoveryPoint < environment.thresholds.manySegments) return null;
-    const steps = this.#isStopped ? null : previewSteps(entry, dirOf(entry), environment);
+    const steps = this.#lifetime.isStopped ? null : previewSteps(entry, dirOf(entry), environment);
     if (steps === null) return null;
-    const opening = this.#work.run(steps, ignore).then(() => {
+    const opening = this.#lifetime.turn().each(steps, ignore).then(() => {
       this.#opening.delete(entry);
-      if (!this.#isStopped && this.#options.isCurrent(entry)) this.#opened(entry);
+      if (!this.#lifetime.isStopped && this.#options.isCurrent(entry)) this.#opened(entry);
       entry.preview = null;
     });
     this.#opening.set(entry, opening);
@@ -443,7 +446,7 @@ export class DirectoryUpkeep {
     const startedMs = clock.monotonicMs();
     const recover = (entry: UpkeepEntry): unknown =>
       entry.needsRecovery && (this.openIfLong(entry) ?? this.#opened(entry));
-    await this.#work.run(unclean, recover, RECOVERY_PAUSE_MS);
+    await this.#lifetime.turn(RECOVERY_PAUSE_MS).each(unclean, recover);
     const tookMs = Math.round(clock.monotonicMs() - startedMs);
     logger.info("logs recovered", { ...recoverySummary(unclean), tookMs });
   }

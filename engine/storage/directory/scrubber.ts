@@ -10,8 +10,6 @@ import type { DirectoryCheckpoints } from "../log/directory_checkpoints.ts";
 import type { PartitionSource } from "./directory_upkeep.ts";
 import type { Log } from "../log/log.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
-import { SlicedWork } from "../../io/async/sliced_work.ts";
-import { Turn } from "../../io/async/turn.ts";
 import { Findings, placeOf } from "../scrub/findings.ts";
 import type { PartitionDamage } from "../scrub/findings.ts";
 import { damageInRecovery } from "../scrub/recovery_check.ts";
@@ -72,7 +70,6 @@ export class Scrubber {
   readonly #findings: Findings;
   readonly #fronts: FrontRepairer;
   readonly #lifetime: Lifetime;
-  readonly #slices: SlicedWork;
   #settings: ScrubSettings;
   #repairer: Repairer | null = null;
   #running: Promise<unknown> = Promise.resolve();
@@ -93,7 +90,6 @@ export class Scrubber {
     this.#options = options;
     this.#settings = settings;
     this.#lifetime = new Lifetime(clock);
-    this.#slices = new SlicedWork(clock);
     this.#fronts = new FrontRepairer({ ...options, bytesPerSecond: () => repairRate(this.#settings) });
     this.#findings = new Findings(
       logger,
@@ -174,7 +170,6 @@ export class Scrubber {
   /** Must be called before the cleaner stops, which aborts a running repair. */
   async stop(): Promise<void> {
     this.#lifetime.stop();
-    this.#slices.stop();
     this.#repairer?.stop();
     this.#fronts.stop();
     await this.#running;
@@ -233,10 +228,10 @@ export class Scrubber {
     const resumeAt = this.#note.next;
     const startedMs = resumeAt === null ? clock.wallMs() : this.#note.startedMs;
     await this.#measure(this.#options.entries());
-    let turn = new Turn(clock);
+    const turn = this.#lifetime.turn();
     for (const entry of this.#options.entries()) {
-      // Skipped and empty logs wait for nothing. A sleep, unlike the end of a tick, ends at a stop.
-      if (turn.isOver) turn = await this.#lifetime.sleep(0).then(() => new Turn(clock));
+      // Skipped and empty logs wait for nothing.
+      if (turn.isOver) await turn.next();
       const order = resumeAt === null ? 1 : compareNames(entry, resumeAt);
       let offset: Offset | null = order < 0 ? null : order === 0 ? resumeAt!.offset : (0 as Offset);
       while (offset !== null && !this.#isPaused) {
@@ -261,13 +256,10 @@ export class Scrubber {
       environment: { disk },
     } = this.#options;
     let totalBytes = 0;
-    await this.#slices.run(
-      entries,
-      (entry) =>
-        this.#guarded(() => {
-          for (const size of segmentSizes(disk, dir, entry)) totalBytes += SEGMENT_COST_BYTES + size;
-        }),
-      MEASURE_PAUSE_MS,
+    await this.#lifetime.turn(MEASURE_PAUSE_MS).each(entries, (entry) =>
+      this.#guarded(() => {
+        for (const size of segmentSizes(disk, dir, entry)) totalBytes += SEGMENT_COST_BYTES + size;
+      }),
     );
     this.#totalBytes = totalBytes;
   }

@@ -1,7 +1,7 @@
 import type { Soon } from "../../io/disk.ts";
 import { andThen } from "../../io/file_steps.ts";
 import type { Log } from "../log/log.ts";
-import type { SlicedWork } from "../../io/async/sliced_work.ts";
+import type { Lifetime } from "../../io/async/lifetime.ts";
 
 /** Logs that share two syncs of the file system. */
 const LOGS_AT_ONCE = 1024;
@@ -14,19 +14,19 @@ const LOGS_AT_ONCE = 1024;
  *
  * Rejects with the DiskFault of a flush.
  */
-export async function tidyLogs(logs: readonly Log[], work: SlicedWork, onTidy: (log: Log) => void): Promise<void> {
+export async function tidyLogs(logs: readonly Log[], owner: Lifetime, onTidy: (log: Log) => void): Promise<void> {
   for (let from = 0; from < logs.length; from += LOGS_AT_ONCE) {
     const tidied = new Map<Log, number>();
-    await work.run(logs.slice(from, from + LOGS_AT_ONCE), (log) =>
+    await owner.turn().each(logs.slice(from, from + LOGS_AT_ONCE), (log) =>
       whileOpen(log, andThen(log.upkeep.tidyFiles(), (changes) => {
         if (changes !== null) tidied.set(log, changes);
       })));
     await flushAll(tidied.keys());
-    await work.run(tidied, ([log, changes]) => whileOpen(log, log.upkeep.tidyProducers(changes)));
+    await owner.turn().each(tidied, ([log, changes]) => whileOpen(log, log.upkeep.tidyProducers(changes)));
     await flushAll(tidied.keys());
     // Stopped in between, some lack their second half.
-    if (work.isStopped) return;
-    await work.run(tidied, ([log, changes]) => {
+    if (owner.isStopped) return;
+    await owner.turn().each(tidied, ([log, changes]) => {
       log.upkeep.tidied(changes);
       if (log.isOpen && log.upkeep.isTidy) onTidy(log);
     });

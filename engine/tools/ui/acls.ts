@@ -18,7 +18,7 @@ import { Refusal } from "./refusal.ts";
 import { requirePermission } from "./request_context.ts";
 import type { RequestContext } from "./request_context.ts";
 import { compareText, sortSteps } from "../../core/base/sort_steps.ts";
-import { finishInTurns, mapInTurns } from "../../server/kafka/turns.ts";
+import { requestTurn } from "../../server/kafka/turns.ts";
 
 export async function listAcls(context: RequestContext, query: ApiRequest<"acls">): Promise<ApiResponse<"acls">> {
   requirePermission(context, DESCRIBE_CLUSTER);
@@ -33,7 +33,7 @@ export async function listAcls(context: RequestContext, query: ApiRequest<"acls"
     const isWanted = [row.type, ""].includes(query.type) && words.every((word) => text.toLowerCase().includes(word));
     if (isWanted) rows.set(text, row);
   }
-  const page = pageOf(await finishInTurns(context.clock, sortSteps([...rows.keys()], compareText)), query.skip);
+  const page = pageOf(await requestTurn(context.clock).finish(sortSteps([...rows.keys()], compareText)), query.skip);
   return { ...page, rows: page.rows.map((text) => rows.get(text)!), hasAuthorizer: true };
 }
 
@@ -105,7 +105,7 @@ async function describeAcls({ broker, cluster }: RequestContext, resourceTypeFil
     new Turn(broker.clock),
   );
   refuseError(errorCode, "ACLs", errorMessage);
-  const lists = await mapInTurns(broker.clock, resources, ({ acls, ...resource }) =>
+  const lists = await requestTurn(broker.clock).map(resources, ({ acls, ...resource }) =>
     acls.map((acl) => ({ ...resource, ...acl })),
   );
   return lists.flat();

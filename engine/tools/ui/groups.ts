@@ -21,7 +21,7 @@ import { Refusal } from "./refusal.ts";
 import { requirePermission, may, unheard } from "./request_context.ts";
 import type { RequestContext } from "./request_context.ts";
 import { compareText, sortSteps } from "../../core/base/sort_steps.ts";
-import { finishInTurns, mapInTurns } from "../../server/kafka/turns.ts";
+import { requestTurn } from "../../server/kafka/turns.ts";
 
 const GROUPS_AT_ONCE = 10;
 const TTL_MS_PER_GROUP = 20;
@@ -39,8 +39,7 @@ export async function findGroups(context: RequestContext, query: ApiRequest<"gro
   const { sort, topic } = query;
   const wanted = query.filter.toLowerCase();
   const shown: ListedGroup[] = [];
-  await mapInTurns(
-    clock,
+  await requestTurn(clock).each(
     lists.flatMap((list) => list ?? []),
     (group) => {
       const { groupId } = group;
@@ -48,7 +47,7 @@ export async function findGroups(context: RequestContext, query: ApiRequest<"gro
     },
   );
   const byId = (one: ListedGroup, other: ListedGroup): number => compareText(one.groupId, other.groupId);
-  const all = await finishInTurns(clock, sortSteps(shown, byId));
+  const all = await requestTurn(clock).finish(sortSteps(shown, byId));
   if (sort !== "name" || topic !== null) await measure(context, all);
   const of = ({ groupId }: ListedGroup) => figures.last(context, groupId)!.value;
   const reading = all.filter((group) => topic === null || of(group).topics.includes(topic));

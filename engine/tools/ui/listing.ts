@@ -3,7 +3,7 @@ import type { ListQuery, Listed } from "./browser/api.ts";
 import type { RequestContext } from "./request_context.ts";
 import type { Clock } from "../../io/clock.ts";
 import { sortSteps } from "../../core/base/sort_steps.ts";
-import { finishInTurns, mapInTurns } from "../../server/kafka/turns.ts";
+import { requestTurn } from "../../server/kafka/turns.ts";
 
 export const ROWS_MAX = 50;
 const FRESH_MS = 700;
@@ -22,12 +22,12 @@ export async function sorted<Row>(
   figureOf: (row: Row) => number | null,
 ): Promise<readonly Row[]> {
   if (sort === "name") return descending ? rows.toReversed() : rows;
-  const keyed = await mapInTurns(clock, rows, (row) => {
+  const keyed = await requestTurn(clock).map(rows, (row) => {
     const figure = figureOf(row);
     return { row, key: figure === null ? Number.MAX_VALUE : descending ? -figure : figure };
   });
   const steps = sortSteps(keyed, (one, other) => one.key - other.key);
-  return (await finishInTurns(clock, steps)).map(({ row }) => row);
+  return (await requestTurn(clock).finish(steps)).map(({ row }) => row);
 }
 
 /** Returns null if any value is unknown. */

@@ -14,7 +14,7 @@ import { firstBrokersOf, hostsOf, machineOf } from "../../cluster/metadata/plans
 import { isActive, isCordoned } from "../../cluster/metadata/plans/placement.ts";
 import type { Clock } from "../../io/clock.ts";
 import { reportOf } from "../../io/volume/report.ts";
-import { mapInTurns } from "../../server/kafka/turns.ts";
+import { requestTurn } from "../../server/kafka/turns.ts";
 
 const ROWS_MAX = 8;
 const topicProblems = new WeakMap<MetadataImage, Promise<readonly string[]>>();
@@ -75,7 +75,7 @@ function ownProblems(context: RequestContext): string[] {
 }
 
 async function topicProblemsOf(clock: Clock, image: MetadataImage): Promise<readonly string[]> {
-  const states = await mapInTurns(clock, image.topics(), stateOf);
+  const states = await requestTurn(clock).map(image.topics(), stateOf);
   const impaired = states.filter((state) => state !== "healthy");
   return Array.from(
     Map.groupBy(impaired, (state) => state),

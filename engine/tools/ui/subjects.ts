@@ -7,7 +7,7 @@ import { pageOf, sorted } from "./listing.ts";
 import { Refusal } from "./refusal.ts";
 import type { RequestContext } from "./request_context.ts";
 import { compareText, sortSteps } from "../../core/base/sort_steps.ts";
-import { finishInTurns, mapInTurns } from "../../server/kafka/turns.ts";
+import { requestTurn } from "../../server/kafka/turns.ts";
 
 const LOOKUPS_AT_ONCE = 8;
 /** After this time the list is shown without the remaining details. */
@@ -20,10 +20,10 @@ export async function listSubjects(
   const wanted = query.filter.toLowerCase();
   const { clock } = context;
   const shown: string[] = [];
-  await mapInTurns(clock, await clientOf(context).subjects(), (name) => {
+  await requestTurn(clock).each(await clientOf(context).subjects(), (name) => {
     if (name.toLowerCase().includes(wanted) && maySee(context, name)) shown.push(name);
   });
-  const all = await finishInTurns(clock, sortSteps(shown, compareText));
+  const all = await requestTurn(clock).finish(sortSteps(shown, compareText));
   const page = pageOf(await sorted(clock, all, query, () => null), query.skip);
   const latest = new Map<string, SubjectRow["latest"]>();
   const left = page.rows.toReversed();

@@ -9,7 +9,7 @@ import { Figures, pageOf, sorted, sumOf } from "./listing.ts";
 import { may, topicFor } from "./request_context.ts";
 import type { RequestContext } from "./request_context.ts";
 import { topicNamesInOrder } from "../../server/kafka/topic_order.ts";
-import { mapInTurns } from "../../server/kafka/turns.ts";
+import { requestTurn } from "../../server/kafka/turns.ts";
 
 const TOPICS_AT_ONCE = 50;
 /** A sample older than this is not used to compute the current rate. */
@@ -103,7 +103,7 @@ export async function visibleTopics(
 }
 
 async function byName({ broker, clock, image }: RequestContext): Promise<TopicImage[]> {
-  return mapInTurns(clock, await topicNamesInOrder(broker, image), (name) => image.topic(name)!);
+  return requestTurn(clock).map(await topicNamesInOrder(broker, image), (name) => image.topic(name)!);
 }
 
 function extentsOf(context: RequestContext, places: readonly TopicPartition[]) {
@@ -113,7 +113,7 @@ function extentsOf(context: RequestContext, places: readonly TopicPartition[]) {
 
 async function measure(context: RequestContext, topics: readonly TopicImage[]): Promise<void> {
   const stale: TopicImage[] = [];
-  await mapInTurns(context.clock, topics, (topic) => {
+  await requestTurn(context.clock).each(topics, (topic) => {
     if (figures.isStale(context, topic.id, topics.length * TTL_MS_PER_TOPIC)) stale.push(topic);
   });
   while (stale.length > 0) {

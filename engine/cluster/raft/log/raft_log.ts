@@ -1,4 +1,3 @@
-import { finishWith } from "../../../core/base/steps.ts";
 import { probe } from "../../../core/base/probes.ts";
 import { assert } from "../../../core/base/assert.ts";
 import { Turn } from "../../../io/async/turn.ts";
@@ -365,7 +364,7 @@ export class RaftLog {
    * when the snapshot is incomplete, or would undo committed records.
    */
   async beginWith(id: SnapshotId, bytes: Uint8Array, theirs: History | null = null): Promise<void> {
-    const replaceState = await finishWith(new Turn(this.#options.environment.clock), this.#state.prepare(bytes, id));
+    const replaceState = await new Turn(this.#options.environment.clock).finish(this.#state.prepare(bytes, id));
     const own = this.history.current;
     const replacesSeed = theirs !== null && hasUnusedSeed(own) && relate(own, theirs) === "other seed";
     if (!replacesSeed) this.#requireCommittedBelow(id.endOffset);

@@ -5,7 +5,7 @@ import { andThen } from "../../../io/file_steps.ts";
 import type { Logger } from "../../../io/logger.ts";
 import type { Log } from "../../../storage/log/log.ts";
 import type { LogEnvironment } from "../../../storage/segment/log_environment.ts";
-import { SlicedWork } from "../../../io/async/sliced_work.ts";
+import { SLICE_MS, Turn } from "../../../io/async/turn.ts";
 import { DataDirectoryError, DiskFault } from "../../../core/model/errors.ts";
 import type { Offset, TimestampMs } from "../../../core/model/offsets.ts";
 import { batchBytesOf } from "../../../core/model/record_batch.ts";
@@ -75,7 +75,6 @@ export class SnapshotKeeper {
   readonly #options: SnapshotKeeperOptions;
   readonly #disk: Disk;
   readonly #dir: string;
-  readonly #work: SlicedWork;
   #snapshots: readonly SnapshotFile[];
   #bytesSince: number;
   /** Of the last snapshot that this keeper wrote. */
@@ -89,7 +88,6 @@ export class SnapshotKeeper {
     this.#options = options;
     this.#disk = options.environment.disk;
     this.#dir = options.log.dir;
-    this.#work = new SlicedWork(options.environment.clock);
     this.#snapshots = options.loaded.snapshots;
     this.#bytesSince = options.loaded.bytesSinceSnapshot;
   }
@@ -167,18 +165,18 @@ export class SnapshotKeeper {
   /** As Disk.replaceFileLater, without holding the whole file in memory. Resolves to its size. */
   async #writeFile(path: string, batches: Iterable<Uint8Array>): Promise<number> {
     const file = this.#disk.file(`${path}.tmp`);
+    const { environment: { clock }, settings } = this.#options;
     let size = 0;
     let seenBytes = this.#bytesSince;
     const yieldToChanges = (): Soon<void> => {
-      const { environment, settings } = this.#options;
       if (settings.yieldsToLargeChanges !== true || this.#bytesSince - seenBytes < LARGE_CHANGE_BYTES) return;
       seenBytes = this.#bytesSince;
-      return sleep(environment.clock, YIELD_MS);
+      return sleep(clock, YIELD_MS);
     };
     try {
       await file.createSoon("keep");
       await file.truncateSoon(0);
-      await this.#work.run(batches, (batch) => {
+      await new Turn(clock, SLICE_MS, { pause: () => sleep(clock, 0) }).each(batches, (batch) => {
         size += batch.length;
         return andThen(file.writeSoon([batch], size - batch.length), yieldToChanges);
       });

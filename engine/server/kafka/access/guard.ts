@@ -2,7 +2,7 @@ import { ErrorCode } from "../../../core/model/error_code.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
 import type { Rights } from "../../security/authorizer.ts";
 import type { AnswerOf, NodeCall } from "../call.ts";
-import { mapInTurns } from "../turns.ts";
+import { requestTurn } from "../turns.ts";
 
 /** A guard's context. `go` calls the handler with the authorized part of the request. */
 export interface Guarded<Request, Response> {
@@ -60,7 +60,7 @@ export async function splitByPermission<Item>(
   isAllowed: (item: Item) => boolean,
 ): Promise<PermissionSplit<Item>> {
   const split: PermissionSplit<Item> = { allowed: [], refused: [] };
-  await mapInTurns(clock, items, (item) => {
+  await requestTurn(clock).each(items, (item) => {
     (isAllowed(item) ? split.allowed : split.refused).push(item);
   });
   return split;
@@ -79,7 +79,7 @@ export async function eachAllowed<Item, Response>(
   const { allowed, refused } = await splitByPermission(services, items, isAllowed);
   // Many APIs treat an empty list as "all", so the handler is skipped if every item was refused.
   const responses = allowed.length === 0 && refused.length > 0 ? [] : await go(allowed);
-  return [...responses, ...(await mapInTurns(services.clock, refused, refuse))];
+  return [...responses, ...(await requestTurn(services.clock).map(refused, refuse))];
 }
 
 /** Filters a possibly long list, yielding to the event loop. */

@@ -4,7 +4,7 @@ import type { Need, Rights } from "../../security/authorizer.ts";
 import type { AnswerOf } from "../call.ts";
 import { eachAllowed, guard } from "./guard.ts";
 import type { Guard } from "./guard.ts";
-import { mapInTurns } from "../turns.ts";
+import { requestTurn } from "../turns.ts";
 
 /** Allows or denies the whole request by one cluster permission. */
 export function onCluster<Request, Response>(
@@ -40,7 +40,7 @@ export function onEach<Request, Response>() {
         go: async (allowed) => {
           const response = await go({ ...request, [requestKey]: allowed });
           const unchecked = response[responseKey] as ReturnType<typeof refuse>[];
-          return mapInTurns(call.services.clock, unchecked, (result) => narrow(result, rights));
+          return requestTurn(call.services.clock).map(unchecked, (result) => narrow(result, rights));
         },
         refuse,
       });

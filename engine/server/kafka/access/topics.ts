@@ -38,7 +38,7 @@ import {
   READ_TOPIC,
 } from "../../security/needs.ts";
 import { CLUSTER_DENIED, TOPIC_DENIED, eachAllowed, guard, filterInTurns, splitByPermission } from "./guard.ts";
-import { mapInTurns } from "../turns.ts";
+import { requestTurn } from "../turns.ts";
 import { narrowed } from "./operations.ts";
 import { onEach } from "./rows.ts";
 
@@ -67,7 +67,7 @@ const metadata = guard<typeof metadataRequest, typeof metadataResponse>(async (r
   const isVisible = ({ name }: { readonly name: string | null }): boolean =>
     !isAll || rights.has(DESCRIBE_TOPIC, name ?? "");
   const seen = isNothing ? [] : await filterInTurns(call.services, response.topics, isVisible);
-  const described = await mapInTurns(call.services.clock, seen, (topic) => ({
+  const described = await requestTurn(call.services.clock).map(seen, (topic) => ({
     ...topic,
     topicAuthorizedOperations: narrowed(topic.topicAuthorizedOperations, rights, ResourceType.TOPIC, topic.name ?? ""),
   }));
@@ -106,7 +106,7 @@ async function authorizeTopics<Requested extends RequestedTopic>(
     isInternal: boolean;
     partitions: [];
   }[] = [];
-  await mapInTurns(clock, topics, (topic) => {
+  await requestTurn(clock).each(topics, (topic) => {
     const { name, topicId } = topic;
     const isById = name === null || topicId !== ZERO_UUID;
     const known = isById ? store.image.topicById(topicId)?.name : name;

@@ -28,7 +28,7 @@ import { WireError } from "../../../core/wire/wire_error.ts";
 import { sharedApi } from "../call.ts";
 import type { Access, AnswerOf, NodeCall, NodeServices } from "../call.ts";
 import { AclLookup } from "../../security/acl_lookup.ts";
-import { finishInTurns, mapInTurns } from "../turns.ts";
+import { requestTurn } from "../turns.ts";
 
 const DISABLED = {
   errorCode: ErrorCode.SECURITY_DISABLED,
@@ -41,7 +41,7 @@ const LOOKUPS = new WeakMap<Access, AclLookup>();
 async function lookupOf(access: Access, { clock, store }: NodeServices): Promise<AclLookup> {
   if (!LOOKUPS.has(access)) LOOKUPS.set(access, new AclLookup());
   const lookup = LOOKUPS.get(access)!;
-  await finishInTurns(clock, lookup.followInSteps(store.image));
+  await requestTurn(clock).finish(lookup.followInSteps(store.image));
   return lookup;
 }
 
@@ -75,7 +75,7 @@ async function describe(
   requireKnown(isKnownFilter(filter));
   const lookup = await lookupOf(access, services);
   const byPattern = new Map<string, Pick<Acl, "patternType" | "resourceName" | "resourceType"> & { acls: Acl[] }>();
-  await mapInTurns(clock, aclCandidates(store.image, filter, lookup), (acl) => {
+  await requestTurn(clock).each(aclCandidates(store.image, filter, lookup), (acl) => {
     if (!matches(filter, acl)) return;
     const { patternType, resourceName, resourceType } = acl;
     const key = `${resourceType} ${patternType} ${resourceName}`;
@@ -91,7 +91,7 @@ async function create(
 ): Promise<AnswerOf<typeof createAclsResponse>> {
   const { access, clock, store } = services;
   if (access === null) return { results: creations.map(() => DISABLED) };
-  const acls = await mapInTurns(clock, creations, ({ resourcePatternType: patternType, ...acl }): Acl =>
+  const acls = await requestTurn(clock).map(creations, ({ resourcePatternType: patternType, ...acl }): Acl =>
     ({ ...acl, patternType }));
   requireKnown(acls.every(isKnownAcl));
   const lookup = await lookupOf(access, services);

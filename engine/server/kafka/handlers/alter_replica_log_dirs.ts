@@ -15,7 +15,7 @@ import { findApi } from "../../../core/wire/apis.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
 import { servedApi } from "../call.ts";
 import type { AnswerOf, Call } from "../call.ts";
-import { mapInTurns } from "../turns.ts";
+import { requestTurn } from "../turns.ts";
 
 /** Of a directory's name, and what Kafka adds to the partition's while it moves: ".<32 digits>-future". */
 const NAME_LENGTH_MAX = 255;
@@ -42,9 +42,9 @@ async function handle(
     }
   }
   const { clock } = call.services;
-  const results = await mapInTurns(clock, wanted, async ([topicName, paths]) => ({
+  const results = await requestTurn(clock).map(wanted, async ([topicName, paths]) => ({
     topicName,
-    partitions: await mapInTurns(clock, paths, ([partitionIndex, path]) =>
+    partitions: await requestTurn(clock).map(paths, ([partitionIndex, path]) =>
       ({ partitionIndex, errorCode: errorOf(call, topicName, partitionIndex, path) })),
   }));
   return { results };

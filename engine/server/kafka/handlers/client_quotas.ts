@@ -13,13 +13,13 @@ import {
 } from "../../../core/wire/api/49_alter_client_quotas.ts";
 import { findApi } from "../../../core/wire/apis.ts";
 import { sharedApi } from "../call.ts";
-import { finishInTurns } from "../turns.ts";
+import { requestTurn } from "../turns.ts";
 
 export const describeClientQuotas = sharedApi(
   findApi(describeClientQuotasRequest.apiKey),
   describeClientQuotasRequest,
   describeClientQuotasResponse,
-  (request, call) => finishInTurns(call.services.clock, describe(call.services.store.image, request)),
+  (request, call) => requestTurn(call.services.clock).finish(describe(call.services.store.image, request)),
 );
 
 export const alterClientQuotas = sharedApi(

@@ -44,7 +44,7 @@ import {
   requesterFields,
   withoutToken,
 } from "../token_responses.ts";
-import { mapInTurns } from "../turns.ts";
+import { requestTurn } from "../turns.ts";
 
 const NOT_ALLOWED = ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED;
 
@@ -100,7 +100,7 @@ export const describeDelegationToken = sharedApi(
     const wanted = new Set(owners?.map(principalText));
     const found = storedTokens(store.image).filter((token) =>
       owners === null || partiesOf(token).some((party) => wanted.has(party)));
-    const tokens = await mapInTurns(clock, found, (token) => ({
+    const tokens = await requestTurn(clock).map(found, (token) => ({
       ...named(parsePrincipal(token.owner)),
       ...requesterFields(parsePrincipal(token.requester), call),
       issueTimestamp: token.issueTimestamp,

@@ -22,7 +22,7 @@ import type { ValueOf } from "../../../core/wire/schema.ts";
 import { servedApi } from "../call.ts";
 import type { AnswerOf, Call } from "../call.ts";
 import { findLed } from "../cluster_view.ts";
-import { mapInTurns } from "../turns.ts";
+import { requestTurn } from "../turns.ts";
 
 type Request = ValueOf<typeof deleteRecordsRequest>;
 type Response = AnswerOf<typeof deleteRecordsResponse>;
@@ -42,9 +42,9 @@ async function handle(request: Request, call: Call): Promise<Response> {
   const { clock } = call.services;
   const deadlineMs = clock.monotonicMs() + request.timeoutMs;
   const moved = new Set<Log>();
-  const topics = await mapInTurns(clock, request.topics, async ({ name, partitions }) => {
+  const topics = await requestTurn(clock).map(request.topics, async ({ name, partitions }) => {
     const last = new Map(partitions.map(({ partitionIndex, offset }) => [partitionIndex, offset]));
-    const answers = await mapInTurns(clock, last, ([partitionIndex, offset]) =>
+    const answers = await requestTurn(clock).map(last, ([partitionIndex, offset]) =>
       deleteUpTo(name, partitionIndex, offset as Offset, call, moved));
     return { name, partitions: answers };
   });

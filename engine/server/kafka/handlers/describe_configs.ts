@@ -16,7 +16,7 @@ import { sharedApi } from "../call.ts";
 import type { AnswerOf, NodeCall } from "../call.ts";
 import { CONFIGS_TOLD_MAX, TOPIC_CONFIG_TEXT_MAX } from "../../net/broker_limits.ts";
 import { describeLoggers } from "../logger_configs.ts";
-import { mapInTurns, onceInTurns } from "../turns.ts";
+import { onceInTurns, requestTurn } from "../turns.ts";
 import type { DescribedConfig } from "../../../cluster/metadata/configs/describe_configs.ts";
 
 const TOO_MANY = {
@@ -40,7 +40,7 @@ async function handle(
   const resources = await onceInTurns(clock, request.resources, resourceKey);
   const shown = new ShownConfigs(request);
   let [told, topicText] = [0, 0];
-  const results = await mapInTurns(clock, resources, (resource) => {
+  const results = await requestTurn(clock).map(resources, (resource) => {
     // Only topics that exist have configs, so the size of the cluster bounds what a request can ask of them.
     const isTopic = resource.resourceType === ConfigResourceType.TOPIC;
     if (isTopic ? topicText >= TOPIC_CONFIG_TEXT_MAX : told >= CONFIGS_TOLD_MAX) return { ...resource, ...TOO_MANY };

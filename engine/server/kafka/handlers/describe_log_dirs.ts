@@ -16,7 +16,7 @@ import { findApi } from "../../../core/wire/apis.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
 import { servedApi } from "../call.ts";
 import type { AnswerOf, Call } from "../call.ts";
-import { mapInTurns } from "../turns.ts";
+import { requestTurn } from "../turns.ts";
 
 type Request = ValueOf<typeof describeLogDirsRequest>;
 
@@ -39,7 +39,7 @@ async function handle(
   const asked = new Set<Partition>();
   if (working.length > 0) {
     await store.partitions.openLongLogs(wanted(request, call));
-    await mapInTurns(clock, wanted(request, call), ([topic, index]) => {
+    await requestTurn(clock).each(wanted(request, call), ([topic, index]) => {
       const partition = topic && store.partitions.find(topic.name, index);
       if (partition === undefined) return;
       asked.add(partition);

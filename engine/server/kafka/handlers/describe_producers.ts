@@ -13,7 +13,7 @@ import type { ValueOf } from "../../../core/wire/schema.ts";
 import { servedApi } from "../call.ts";
 import type { AnswerOf, Call, Services } from "../call.ts";
 import { whyMissing } from "../cluster_view.ts";
-import { mapInTurns, once, onceInTurns } from "../turns.ts";
+import { once, onceInTurns, requestTurn } from "../turns.ts";
 
 export const describeProducers = servedApi(
   findApi(describeProducersRequest.apiKey),
@@ -28,9 +28,9 @@ async function handle(
 ): Promise<AnswerOf<typeof describeProducersResponse>> {
   const { clock } = call.services;
   const named = await onceInTurns(clock, request.topics, ({ name }) => name);
-  const topics = await mapInTurns(clock, named, async ({ name, partitionIndexes }) => ({
+  const topics = await requestTurn(clock).map(named, async ({ name, partitionIndexes }) => ({
     name,
-    partitions: await mapInTurns(clock, once(partitionIndexes), (index) => describe(name, index, call)),
+    partitions: await requestTurn(clock).map(once(partitionIndexes), (index) => describe(name, index, call)),
   }));
   return { topics };
 }

@@ -20,12 +20,10 @@ import type { ValueOf } from "../../../core/wire/schema.ts";
 import { servedApi } from "../call.ts";
 import type { AnswerOf, Call, Services } from "../call.ts";
 import { TOPIC_OPERATIONS, describePartition } from "../cluster_view.ts";
-import { Turn } from "../../../io/async/turn.ts";
-import { TURN_MS_MAX } from "../../net/broker_limits.ts";
 import { DESCRIBE_TOPIC } from "../../security/needs.ts";
 import { compareText, sortSteps } from "../../../core/base/sort_steps.ts";
 import { placeOf, topicNamesInOrder } from "../topic_order.ts";
-import { finishInTurns } from "../turns.ts";
+import { requestTurn } from "../turns.ts";
 import { lastKnownReplicas } from "../../../cluster/metadata/last_known.ts";
 
 type Request = ValueOf<typeof describeTopicPartitionsRequest>;
@@ -54,7 +52,7 @@ async function handle(request: Request, call: Call): Promise<Response> {
   const isAll = request.topics.length === 0;
   const names = await (isAll ? topicNamesInOrder(call.services, image) : namedInOrder(request, call));
   const rights = isAll ? access?.rightsOf(call) : undefined;
-  const turn = new Turn(clock, TURN_MS_MAX);
+  const turn = requestTurn(clock);
   for (let at = placeOf(names, from?.topicName ?? ""); at < names.length; at++) {
     if (turn.isOver) await turn.next();
     const name = names[at]!;
@@ -77,7 +75,7 @@ async function handle(request: Request, call: Call): Promise<Response> {
 }
 
 async function namedInOrder({ topics }: Request, { services: { clock } }: Call): Promise<readonly string[]> {
-  const names = await finishInTurns(clock, sortSteps(topics.map(({ name }) => name), compareText));
+  const names = await requestTurn(clock).finish(sortSteps(topics.map(({ name }) => name), compareText));
   return names.filter((name, at) => name !== names[at - 1]);
 }
 

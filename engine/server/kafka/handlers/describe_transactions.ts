@@ -13,7 +13,7 @@ import type { ValueOf } from "../../../core/wire/schema.ts";
 import { servedApi } from "../call.ts";
 import type { AnswerOf, Call } from "../call.ts";
 import { undescribed } from "../transaction_responses.ts";
-import { mapInTurns, once } from "../turns.ts";
+import { once, requestTurn } from "../turns.ts";
 
 export const describeTransactions = servedApi(
   findApi(describeTransactionsRequest.apiKey),
@@ -27,7 +27,7 @@ async function handle(
   call: Call,
 ): Promise<AnswerOf<typeof describeTransactionsResponse>> {
   const { clock } = call.services;
-  return { transactionStates: await mapInTurns(clock, once(transactionalIds), (id) => describe(id, call)) };
+  return { transactionStates: await requestTurn(clock).map(once(transactionalIds), (id) => describe(id, call)) };
 }
 
 async function describe(transactionalId: string, call: Call) {

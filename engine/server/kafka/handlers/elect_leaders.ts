@@ -12,7 +12,7 @@ import { sharedApi } from "../call.ts";
 import type { AnswerOf, NodeCall } from "../call.ts";
 import { changePartitions } from "../partition_parts.ts";
 import type { PartitionImage } from "../../../cluster/metadata/image.ts";
-import { mapInTurns } from "../turns.ts";
+import { requestTurn } from "../turns.ts";
 
 type Response = AnswerOf<typeof electLeadersResponse>;
 const ElectionType = { PREFERRED: 0, UNCLEAN: 1 } as const;
@@ -36,12 +36,12 @@ async function handle(request: ValueOf<typeof electLeadersRequest>, call: NodeCa
   const isAll = request.topicPartitions === null;
   const needsElection = ({ leader, replicas }: PartitionImage): boolean =>
     kind === "preferred" ? leader !== replicas[0] : leader < 0;
-  const asked = request.topicPartitions ?? await mapInTurns(clock, store.image.topics(), ({ name, partitions }) =>
+  const asked = request.topicPartitions ?? await requestTurn(clock).map(store.image.topics(), ({ name, partitions }) =>
     ({ topic: name, partitions: [...partitions.keys()].filter((index) => needsElection(partitions[index]!)) }));
-  const topics = await mapInTurns(clock, asked, ({ partitions, topic: name }) =>
+  const topics = await requestTurn(clock).map(asked, ({ partitions, topic: name }) =>
     ({ name, partitions: partitions.map((partitionIndex) => ({ partitionIndex })) }));
   const elected = await changePartitions(call, topics, (part) => elect(store, part, kind));
-  const replicaElectionResults = await mapInTurns(clock, topics.entries(), ([at, { name: topic, partitions }]) => {
+  const replicaElectionResults = await requestTurn(clock).map(topics.entries(), ([at, { name: topic, partitions }]) => {
     const results = partitions.map(({ partitionIndex: partitionId }, index) =>
       ({ partitionId, ...elected[at]![index]! }));
     const partitionResult = isAll

@@ -60,7 +60,7 @@ import { GatheredRecords } from "../gathered_records.ts";
 import { replicaInRack } from "../nearest_replica.ts";
 import { ACT_IN_CLUSTER, READ_TOPIC } from "../../security/needs.ts";
 import { FileHole } from "../../net/exchange.ts";
-import { finishInTurns, mapInTurns } from "../turns.ts";
+import { requestTurn } from "../turns.ts";
 import { copyFrame } from "../../../core/wire/frame_splitter.ts";
 import { decodeInSteps } from "../../../core/wire/step_codec.ts";
 
@@ -109,10 +109,10 @@ function beginInTurns(call: Call, body: Uint8Array): void {
   call.onHurry = () => void (isHurried = true);
   call.onAbandoned = () => void (isAbandoned = true);
   const begin = async (): Promise<void> => {
-    const request = await finishInTurns(clock, decodeInSteps(fetchRequest, version, body, 0, body.length));
+    const request = await requestTurn(clock).finish(decodeInSteps(fetchRequest, version, body, 0, body.length));
     const isOfFollower = isFollower(call, replicaIdOf(call, request));
     const steps = sessions.draft(request, version >= TOPIC_IDS_SINCE, isOfFollower, readableBy(call, isOfFollower));
-    const draft = await finishInTurns(clock, steps);
+    const draft = await requestTurn(clock).finish(steps);
     if (!isAbandoned) new FetchCall(call, isHurried ? { ...request, maxWaitMs: 0 } : request, draft).begin();
   };
   const hold: Promise<void> = (caller.fetchHold ?? Promise.resolve())
@@ -303,7 +303,7 @@ class FetchCall implements Reply {
     const { isIncremental, partitions } = this.#context;
     const [budget, planned] = [this.#newBudget(), [] as Planned[]];
     this.#looked = null;
-    mapInTurns(this.#call.services.clock, chunksOf([...partitions]), (chunk) => {
+    requestTurn(this.#call.services.clock).map(chunksOf([...partitions]), (chunk) => {
       // A later request may have forgotten some.
       isDue = this.#plan(isIncremental ? chunk.filter(({ session }) => session !== null) : chunk, budget) || isDue;
       planned.push(...this.#planned);
@@ -329,7 +329,7 @@ class FetchCall implements Reply {
   }
 
   #stopWatching(): void {
-    if (this.#watch !== null) void finishInTurns(this.#call.services.clock, this.#watch.stop());
+    if (this.#watch !== null) void requestTurn(this.#call.services.clock).finish(this.#watch.stop());
     this.#watch = null;
   }
 
@@ -611,7 +611,8 @@ class FetchCall implements Reply {
   async #answerInTurns(call: Call): Promise<void> {
     if (this.#isThrottled(call)) return answerInTurns(call, fetchResponse, this.#throttledResponse(call));
     const topics: TopicAnswers = [];
-    await mapInTurns(call.services.clock, chunksOf(this.#planned), (some) => this.#addTopics(topics, some, FROM_FILES));
+    const turn = requestTurn(call.services.clock);
+    await turn.each(chunksOf(this.#planned), (some) => this.#addTopics(topics, some, FROM_FILES));
     return answerInTurns(call, fetchResponse, this.#response(call, topics));
   }
 

@@ -22,7 +22,7 @@ import { servedApi } from "../call.ts";
 import type { AnswerOf, Call } from "../call.ts";
 import { nodesInService, thisNode } from "../cluster_view.ts";
 import type { NodeAnswer } from "../cluster_view.ts";
-import { mapInTurns } from "../turns.ts";
+import { requestTurn } from "../turns.ts";
 
 const GROUP = 0;
 const TRANSACTION = 1;
@@ -49,7 +49,7 @@ async function handle(
     return { errorMessage: errorName(found.errorCode), ...found };
   }
   return {
-    coordinators: await mapInTurns(call.services.clock, request.coordinatorKeys, (key) => {
+    coordinators: await requestTurn(call.services.clock).map(request.coordinatorKeys, (key) => {
       const isWrong = request.keyType === SHARE && !isShareKey(key);
       return { key, errorMessage: "", ...(isWrong ? nowhere(ErrorCode.INVALID_REQUEST) : find(key)) };
     }),

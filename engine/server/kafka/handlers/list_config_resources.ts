@@ -15,7 +15,7 @@ import { servedApi } from "../call.ts";
 import type { AnswerOf, Call } from "../call.ts";
 import { compareText, sortSteps } from "../../../core/base/sort_steps.ts";
 import { topicNamesInOrder } from "../topic_order.ts";
-import { finishInTurns, mapInTurns } from "../turns.ts";
+import { requestTurn } from "../turns.ts";
 
 const { BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC } = ConfigResourceType;
 /** In the order of the answer. */
@@ -53,10 +53,10 @@ async function namesOf({ services }: Call, type: number): Promise<readonly strin
     case BROKER_LOGGER: return [String(store.nodeId)];
     default: {
       const names: string[] = [];
-      await mapInTurns(clock, store.image.configResources(), (resource) => {
+      await requestTurn(clock).each(store.image.configResources(), (resource) => {
         if (resource.type === type) names.push(resource.name);
       });
-      return finishInTurns(clock, sortSteps(names, compareText));
+      return requestTurn(clock).finish(sortSteps(names, compareText));
     }
   }
 }

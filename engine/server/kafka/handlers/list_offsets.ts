@@ -25,7 +25,7 @@ import { ACT_IN_CLUSTER } from "../../security/needs.ts";
 import { servedApi } from "../call.ts";
 import type { AnswerOf, Call } from "../call.ts";
 import { findLed } from "../cluster_view.ts";
-import { mapInTurns } from "../turns.ts";
+import { requestTurn } from "../turns.ts";
 
 type Request = ValueOf<typeof listOffsetsRequest>;
 type Response = AnswerOf<typeof listOffsetsResponse>;
@@ -60,11 +60,11 @@ export const listOffsets = servedApi(
 async function handle(request: Request, call: Call): Promise<Response> {
   const { clock, store } = call.services;
   const remote: (() => Promise<void>)[] = [];
-  const topics = await mapInTurns(clock, request.topics, async ({ name, partitions }) => {
+  const topics = await requestTurn(clock).map(request.topics, async ({ name, partitions }) => {
     const topic = store.image.topic(name);
     await store.partitions.openLongLogs(partitions.values().map(({ partitionIndex }) => [topic, partitionIndex]));
     const repeated = repeatedIndexes(partitions);
-    const answers: Answer[] = await mapInTurns(clock, partitions.entries(), ([at, asked]) => {
+    const answers: Answer[] = await requestTurn(clock).map(partitions.entries(), ([at, asked]) => {
       if (repeated.has(asked.partitionIndex)) return failed(asked, ErrorCode.INVALID_REQUEST);
       if (!mayBeRemote(name, asked, call)) return answerOne(name, asked, request, call);
       remote.push(async () => {
@@ -78,7 +78,7 @@ async function handle(request: Request, call: Call): Promise<Response> {
   // Not all at once: the timeout of a lookup would pass while it waits for its turn to download.
   const length = Math.min(remote.length, Number(store.config.effectiveText("remote.log.reader.threads")));
   const lookups = remote.values();
-  await Promise.all(Array.from({ length }, () => mapInTurns(clock, lookups, (lookUp) => lookUp())));
+  await Promise.all(Array.from({ length }, () => requestTurn(clock).map(lookups, (lookUp) => lookUp())));
   return { topics };
 }
 

@@ -25,7 +25,7 @@ import { ensureTopicFor } from "../automatic_topics.ts";
 import { servedApi } from "../call.ts";
 import type { AnswerOf, Call } from "../call.ts";
 import type { NodeAnswer } from "../cluster_view.ts";
-import { mapInTurns, onceInTurns } from "../turns.ts";
+import { onceInTurns, requestTurn } from "../turns.ts";
 import {
   CLUSTER_OPERATIONS,
   OPERATIONS_NOT_ASKED,
@@ -131,7 +131,7 @@ async function describe(request: Request, wanted: readonly Wanted[] | null, call
   if (wanted !== null) return respond(request, call, await describeWanted(request, wanted, call));
   const { clock, store: { image } } = call.services;
   const names = await topicNamesInOrder(call.services, image);
-  const topics = await mapInTurns(clock, names, (name) => describeTopic(image.topic(name)!, request, call));
+  const topics = await requestTurn(clock).map(names, (name) => describeTopic(image.topic(name)!, request, call));
   return respond(request, call, topics);
 }
 
@@ -153,7 +153,7 @@ async function topicsToCreate(request: Request, topics: readonly Wanted[], call:
   const { clock, deletedTopics, store } = call.services;
   if (!mayCreate(request, call)) return [];
   const missing = new Set<string>();
-  await mapInTurns(clock, topics, ({ name, topicId }) => {
+  await requestTurn(clock).each(topics, ({ name, topicId }) => {
     if (missing.size === CREATED_TOPICS_MAX) return;
     if (name === null || topicId !== ZERO_UUID || store.image.topic(name) !== undefined) return;
     if (topicNameInvalidReason(name) === null && !deletedTopics.hides(name, call)) missing.add(name);
@@ -168,7 +168,7 @@ function describeWanted(
   refused?: ReadonlyMap<string, ErrorCode>,
 ): Promise<Response["topics"]> {
   const { image } = call.services.store;
-  return mapInTurns(call.services.clock, topics, ({ name, topicId }) => {
+  return requestTurn(call.services.clock).map(topics, ({ name, topicId }) => {
     const isById = name === null || topicId !== ZERO_UUID;
     if (isById && call.version < TOPIC_IDS_ASKED_SINCE) {
       return failedTopic(ErrorCode.INVALID_REQUEST, name ?? "", topicId);

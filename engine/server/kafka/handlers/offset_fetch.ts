@@ -21,7 +21,7 @@ import { findApi } from "../../../core/wire/apis.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
 import { servedApi } from "../call.ts";
 import type { AnswerOf, Call } from "../call.ts";
-import { everythingOnce, forGroups, mapInTurns, once } from "../turns.ts";
+import { everythingOnce, forGroups, once, requestTurn } from "../turns.ts";
 
 type Request = ValueOf<typeof offsetFetchRequest>;
 type Response = AnswerOf<typeof offsetFetchResponse>;
@@ -57,7 +57,7 @@ async function handle(request: Request, call: Call): Promise<Response> {
   if (call.version < MANY_GROUPS_SINCE) return answerOne(request, call);
   const groups = await forGroups(call.services.clock, everythingOnce(request.groups), async (asked) => {
     const { errorCode, topics } = await fetchGroup(asked, request.requireStable, call);
-    return { groupId: asked.groupId, errorCode, topics: await mapInTurns(call.services.clock, topics, written) };
+    return { groupId: asked.groupId, errorCode, topics: await requestTurn(call.services.clock).map(topics, written) };
   });
   return { groups };
 }
@@ -68,7 +68,7 @@ async function answerOne(request: Request, call: Call): Promise<Response> {
   const answer = await fetchGroup(asked, request.requireStable, call);
   const { errorCode } = answer;
   if (errorCode === ErrorCode.NONE || call.version >= GROUP_ERROR_SINCE) {
-    return { errorCode, topics: await mapInTurns(call.services.clock, answer.topics, written) };
+    return { errorCode, topics: await requestTurn(call.services.clock).map(answer.topics, written) };
   }
   return { topics: (topics ?? []).map((topic) => written(refused(topic, errorCode))) };
 }
@@ -80,7 +80,7 @@ async function fetchGroup(asked: AskedGroup, requireStable: boolean, call: Call)
   const seen = new Map<string, Set<number>>();
   const topics: TopicToFetch[] = [];
   const unknown: FetchedTopic[] = [];
-  await mapInTurns(call.services.clock, asked.topics ?? [], ({ name, partitionIndexes: indexes, topicId }) => {
+  await requestTurn(call.services.clock).each(asked.topics ?? [], ({ name, partitionIndexes: indexes, topicId }) => {
     const partitionIndexes = unseen(indexes, byId ? topicId : name, seen);
     const known = byId ? store.image.topicById(topicId)?.name : name;
     if (known !== undefined) topics.push({ name: known, id: topicId, partitions: partitionIndexes });

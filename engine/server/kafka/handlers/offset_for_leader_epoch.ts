@@ -16,7 +16,7 @@ import type { ValueOf } from "../../../core/wire/schema.ts";
 import { servedApi } from "../call.ts";
 import type { AnswerOf, Call } from "../call.ts";
 import { findLed } from "../cluster_view.ts";
-import { mapInTurns } from "../turns.ts";
+import { requestTurn } from "../turns.ts";
 
 type Request = ValueOf<typeof offsetForLeaderEpochRequest>;
 type Response = AnswerOf<typeof offsetForLeaderEpochResponse>;
@@ -31,9 +31,9 @@ export const offsetForLeaderEpoch = servedApi(
 
 async function handle(request: Request, call: Call): Promise<Response> {
   const { clock } = call.services;
-  const topics = await mapInTurns(clock, request.topics, async ({ topic, partitions }) => ({
+  const topics = await requestTurn(clock).map(request.topics, async ({ topic, partitions }) => ({
     topic,
-    partitions: await mapInTurns(clock, partitions, (asked) => endOf(topic, asked, call)),
+    partitions: await requestTurn(clock).map(partitions, (asked) => endOf(topic, asked, call)),
   }));
   return { topics };
 }

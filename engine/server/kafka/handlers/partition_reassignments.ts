@@ -17,7 +17,7 @@ import { findApi } from "../../../core/wire/apis.ts";
 import { sharedApi } from "../call.ts";
 import { changePartitions } from "../partition_parts.ts";
 import type { PartitionImage } from "../../../cluster/metadata/image.ts";
-import { mapInTurns } from "../turns.ts";
+import { requestTurn } from "../turns.ts";
 
 export const alterPartitionReassignments = sharedApi(
   findApi(alterPartitionReassignmentsRequest.apiKey),
@@ -27,7 +27,7 @@ export const alterPartitionReassignments = sharedApi(
     const { store } = call.services;
     const changed = await changePartitions(call, topics, (part) =>
       reassignPartitions(store, part, allowReplicationFactorChange));
-    const responses = await mapInTurns(call.services.clock, topics.entries(), ([at, { name, partitions }]) => ({
+    const responses = await requestTurn(call.services.clock).map(topics.entries(), ([at, { name, partitions }]) => ({
       name,
       partitions: partitions.map(({ partitionIndex }, index) =>
         ({ partitionIndex, ...changed[at]![index]! })),
@@ -49,9 +49,9 @@ export const listPartitionReassignments = sharedApi(
       if (partitions.length > 0) topics.push({ name, partitions });
     };
     if (asked === null) {
-      await mapInTurns(clock, image.topics(), ({ name, partitions }) => add(name, partitions, partitions.keys()));
+      await requestTurn(clock).each(image.topics(), ({ name, partitions }) => add(name, partitions, partitions.keys()));
     } else {
-      await mapInTurns(clock, asked, ({ name, partitionIndexes }) =>
+      await requestTurn(clock).each(asked, ({ name, partitionIndexes }) =>
         add(name, image.topic(name)?.partitions ?? [], partitionIndexes));
     }
     return { errorCode: ErrorCode.NONE, errorMessage: null, topics };

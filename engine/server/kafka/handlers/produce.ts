@@ -69,10 +69,9 @@ import type { ProduceQueue } from "../produce_queues.ts";
 import { UNPACKED_BATCHES_MAX, blocksForScan, isUnpackableInScan } from "../../../storage/log/scan_blocks.ts";
 import { totalBytes } from "../../../storage/segment/pieces.ts";
 import { ignore } from "../../../io/async/wait.ts";
-import { Turn } from "../../../io/async/turn.ts";
 import type { ScannedBatches } from "../../../io/batch_scanner.ts";
 import { probe } from "../../../core/base/probes.ts";
-import { TURN_MS_MAX } from "../../net/broker_limits.ts";
+import { requestTurn } from "../turns.ts";
 
 /** acks=all: every replica that is in sync has to have it. */
 const ALL = -1;
@@ -314,7 +313,7 @@ class ProduceCall implements Reply, Expiry {
   }
 
   async #appendInTurns(request: PiecedProduceRequest, verdicts: Verdicts | null): Promise<void> {
-    const turn = new Turn(this.#call.services.clock, TURN_MS_MAX);
+    const turn = requestTurn(this.#call.services.clock);
     for (const topic of request.topicData) {
       const answers = this.#answersOf(topic);
       for (const data of topic.partitionData) {

@@ -14,7 +14,7 @@ import {
 } from "../../../core/wire/api/51_alter_user_scram_credentials.ts";
 import { findApi } from "../../../core/wire/apis.ts";
 import { sharedApi } from "../call.ts";
-import { finishInTurns } from "../turns.ts";
+import { requestTurn } from "../turns.ts";
 
 export const describeUserScramCredentials = sharedApi(
   findApi(describeUserScramCredentialsRequest.apiKey),
@@ -23,7 +23,7 @@ export const describeUserScramCredentials = sharedApi(
   async ({ users }, call) => ({
     errorCode: ErrorCode.NONE,
     errorMessage: "",
-    results: await finishInTurns(call.services.clock, describeScramUsers(call.services.store.image, users)),
+    results: await requestTurn(call.services.clock).finish(describeScramUsers(call.services.store.image, users)),
   }),
 );
 

@@ -42,7 +42,7 @@ import {
   mayRead,
 } from "../share_requests.ts";
 import type { AcknowledgedPartition } from "../share_requests.ts";
-import { mapInTurns } from "../turns.ts";
+import { requestTurn } from "../turns.ts";
 
 type Request = ValueOf<typeof shareFetchRequest>;
 type PartitionAnswer = InputOf<typeof shareFetchResponse>["responses"][number]["partitions"][number];
@@ -182,7 +182,7 @@ class ShareFetchCall implements Reply {
     );
     // What is opened after the connection has ended would stay until the group's next session ends.
     const wanted = partitions.values().filter(() => !this.#isAbandoned);
-    this.#fetched = await mapInTurns(clock, wanted, (asked) => this.#open(asked));
+    this.#fetched = await requestTurn(clock).map(wanted, (asked) => this.#open(asked));
     for (const { asked, errorCode } of this.#fetched) if (isUnknown(errorCode)) session.forget(asked);
     let ready = await this.#loadFirst();
     if (maxRecords <= 0 || maxBytes <= 0 || this.#fetched.length === 0) return;

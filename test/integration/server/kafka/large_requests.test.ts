@@ -21,6 +21,7 @@ import {
   describeTopicPartitionsRequest,
   describeTopicPartitionsResponse,
 } from "../../../../engine/core/wire/api/75_describe_topic_partitions.ts";
+import { Turn } from "../../../../engine/io/async/turn.ts";
 import { AclLookup } from "../../../../engine/server/security/acl_lookup.ts";
 import { startTestBroker } from "../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../support/broker/harness.ts";
@@ -174,9 +175,9 @@ test("CreateAcls and DeleteAcls are planned in turns, and written in one batch",
 
 test("a client can decode a large response in turns", async () => {
   let pauseCount = 0;
-  const pauses = { isOver: true, next: () => Promise.resolve(void pauseCount++) };
+  const turn = new Turn(clock, 0, { pause: () => Promise.resolve(void pauseCount++) });
   const request = { topics: null };
-  expect(await client.callInTurns(METADATA, request, pauses)).toEqual(await client.call(METADATA, request));
+  expect(await client.callInTurns(METADATA, request, turn)).toEqual(await client.call(METADATA, request));
   expect(pauseCount).toBeGreaterThan(5);
 });
 
