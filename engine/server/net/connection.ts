@@ -13,21 +13,29 @@ import {
   CONNECTION_ANSWER_BYTES_MAX,
   CONNECTION_REQUEST_BYTES_MAX,
   FLUSH_BYTES_MAX,
-  LINGER_MS_MAX,
   PARKED_MS_MIN,
-  RECEIVE_BYTES_PER_SECOND_MIN,
-  RECEIVE_GRACE_MS,
   REQUESTS_IN_FLIGHT_MAX,
   REQUESTS_PER_CLOCK_CHECK,
   STALL_MS_MIN,
   TURN_MS_MAX,
 } from "./broker_limits.ts";
+import { checkDeadlines, newProgress } from "./connection_deadlines.ts";
+import type { ConnectionFacts, Deadline, Progress } from "./connection_deadlines.ts";
+import { NEXT_STAGES, takesRequests } from "./connection_stage.ts";
+import type { ConnectionStage } from "./connection_stage.ts";
 import { FileHole, NO_ANSWER } from "./exchange.ts";
 import type { Exchange } from "./exchange.ts";
 import { ReadMeter } from "./read_meter.ts";
 import type { MeteredConnection } from "./read_meter.ts";
 import type { LaneKey, RequestMemory } from "./request_memory.ts";
 import { Sender } from "./sender.ts";
+
+const ABORT_REASONS: Readonly<Record<Exclude<Deadline, "linger" | "deleted file">, string>> = {
+  "slow request": "a request arrives too slowly",
+  "unread response": "the peer does not read",
+  "incomplete request": "a request is incomplete",
+  idle: "idle",
+};
 
 /** What the connections of a server share. */
 export interface ConnectionHost {
@@ -77,6 +85,8 @@ export abstract class Connection<Call extends Exchange = Exchange>
   readonly #meter: ReadMeter;
   readonly openedAt: MonotonicMs;
 
+  /** Only `#enter` changes it. */
+  #stage: ConnectionStage = "open";
   #calls: Call[] = [];
   #first = 0;
   /** A frame that has to wait for its turn (C2), and chunks that came before reading stopped. */
@@ -103,20 +113,12 @@ export abstract class Connection<Call extends Exchange = Exchange>
   /** Until then no request is taken up: the client is over a quota. */
   #mutedUntil = 0;
   #cancelMute: Cancel | null = null;
-  #peerEnded = false;
-  #isEnding = false;
-  #isClosed = false;
 
-  #activeAt: MonotonicMs;
+  #receivedAt: MonotonicMs;
   /** When bytes last arrived, or reading resumed. */
   #heardAt: MonotonicMs;
-  #endedAt: MonotonicMs | null = null;
-  /** When the request began that has not arrived whole, as sweeps see it: `#framesSeen` before it. */
-  #frameBeganAt: MonotonicMs;
   #frames = 0;
-  #framesSeen = 0;
-  #sentBytesSeen = 0;
-  #sentAt: MonotonicMs;
+  #progress: Progress;
 
   constructor(host: ConnectionHost, socket: Socket) {
     this.#host = host;
@@ -129,9 +131,8 @@ export abstract class Connection<Call extends Exchange = Exchange>
       onBroken: (error) => this.#broken(error),
       onCold: () => this.onColdRead(),
     });
-    this.#activeAt = this.#heardAt = host.sweptAt;
-    this.#frameBeganAt = host.sweptAt;
-    this.#sentAt = host.sweptAt;
+    this.#receivedAt = this.#heardAt = host.sweptAt;
+    this.#progress = newProgress(host.sweptAt);
   }
 
   /** Whether later requests may be dispatched while this one has no response yet (C2). */
@@ -160,7 +161,7 @@ export abstract class Connection<Call extends Exchange = Exchange>
 
   /** When anything last happened here, as sweeps see it. */
   get activeAt(): MonotonicMs {
-    return this.#activeAt;
+    return Math.max(this.#progress.activeAt, this.#receivedAt) as MonotonicMs;
   }
 
   /** Those that `inFlight` counts. */
@@ -224,12 +225,12 @@ export abstract class Connection<Call extends Exchange = Exchange>
 
   /** Memory of responses that nobody has read for a while. */
   unreadBytes(now: MonotonicMs): number {
-    return now - this.#sentAt > STALL_MS_MIN ? this.#sender.memoryBytes : 0;
+    return now - this.#progress.sentAt > STALL_MS_MIN ? this.#sender.memoryBytes : 0;
   }
 
   onData(bytes: Uint8Array): void {
-    if (this.#isClosed || this.#isEnding) return;
-    this.#activeAt = this.#heardAt = this.#host.sweptAt;
+    if (!takesRequests(this.#stage)) return;
+    this.#receivedAt = this.#heardAt = this.#host.sweptAt;
     this.#receivedBytes += bytes.length;
     this.#heldBytes += bytes.length;
     this.#chunks.push(bytes);
@@ -256,27 +257,13 @@ export abstract class Connection<Call extends Exchange = Exchange>
   }
 
   onEnd(): void {
-    this.#peerEnded = true;
+    if (this.#stage === "open") this.#enter("half closed");
     this.hurry();
     this.#run();
   }
 
   onClose(): void {
-    if (this.#isClosed) return;
-    this.#isClosed = true;
-    this.#cancelMute?.();
-    this.#sender.drop();
-    this.#countResponses();
-    this.#release(this.#heldBytes);
-    this.#meter.release();
-    const waiting = this.#calls.slice(this.#first);
-    this.#calls = [];
-    this.#first = 0;
-    this.#dropRequests();
-    for (const call of waiting) call.onAbandoned?.();
-    for (const call of waiting) if (call.write != null && call.reply === null) this.#host.abandonedWrites.add(call);
-    this.onClosed();
-    this.#host.closed(this);
+    if (!this.#isClosed) this.#enter("closed");
   }
 
   /** The call's `write` has become "appended". */
@@ -303,7 +290,7 @@ export abstract class Connection<Call extends Exchange = Exchange>
    * none yet.
    */
   protected interject(call: Call): void {
-    if (this.#isClosed || this.#endedAt !== null) return;
+    if (this.#isClosed || this.#stage === "lingering") return;
     let at = this.#calls.length;
     while (at > this.#first && this.#calls[at - 1]!.reply === null) at--;
     this.#calls.splice(at, 0, call);
@@ -348,9 +335,8 @@ export abstract class Connection<Call extends Exchange = Exchange>
 
   /** Takes up no further request, answers what is in flight, then ends. */
   end(): void {
-    if (this.#isEnding || this.#isClosed) return;
-    this.#isEnding = true;
-    this.#dropRequests();
+    if (!takesRequests(this.#stage)) return;
+    this.#enter("draining");
     this.hurry();
     this.#run();
   }
@@ -360,44 +346,83 @@ export abstract class Connection<Call extends Exchange = Exchange>
     this.onClose();
   }
 
-  /**
-   * Ends what missed a deadline. `idleMsMax` below 0: idle connections stay. Whoever stopped in the middle
-   * of a request or of an answer is idle as well, and has as long: a process may be halted, a machine asleep.
-   */
+  /** Ends what missed a deadline. `idleMsMax` below 0: idle connections stay. */
   sweep(now: MonotonicMs, idleMsMax: number): void {
     if (this.inFlight > 0) for (const { expiry } of this.calls) expiry?.onSweep(now);
-    const isPending = (this.#socket.pendingBytes ?? 0) > 0;
-    if (this.#endedAt !== null && !isPending) {
-      if (now - this.#endedAt > LINGER_MS_MAX) this.close();
-      return;
-    }
-    if (this.#endedAt !== null) this.#endedAt = now;
-    const { sentBytes } = this.#sender;
-    const [isBlocked, isIdle] = [this.#sender.isBlocked || isPending, this.#sender.isIdle && !isPending];
-    const hasSent = sentBytes !== this.#sentBytesSeen;
-    const hasTakenUp = this.#frames !== this.#framesSeen;
-    this.#sentBytesSeen = sentBytes;
-    this.#framesSeen = this.#frames;
-    if (hasSent || !isBlocked) this.#sentAt = now;
+    if (this.#isClosed) return;
+    const { missed, progress } = checkDeadlines(this.#progress, this.#facts(), now, idleMsMax);
+    this.#progress = progress;
     this.#countResponses();
-    if (now - this.#sentAt > STALL_MS_MIN && this.#socket.holdsClosedFile === true) {
-      const text = "closing a connection: its client does not read, and keeps a deleted segment on the disk";
-      this.#host.logger.info(text, { peer: this.remoteAddress });
-      return this.close();
+    if (missed === null) return;
+    if (missed === "linger") return this.close();
+    if (missed !== "deleted file") return this.abort(ABORT_REASONS[missed]);
+    const text = "closing a connection: its client does not read, and keeps a deleted segment on the disk";
+    this.#host.logger.info(text, { peer: this.remoteAddress });
+    this.close();
+  }
+
+  #facts(): ConnectionFacts {
+    return {
+      receivedAt: this.#receivedAt,
+      sentBytes: this.#sender.sentBytes,
+      frames: this.#frames,
+      partialBytes: this.partialBytes,
+      inFlight: this.inFlight,
+      output: this.#output,
+      holdsClosedFile: this.isSending && this.#socket.holdsClosedFile === true,
+      isPaused: this.#isPaused,
+      isHeldBack: this.#mutedUntil > 0 || this.#meter.isWaiting,
+    };
+  }
+
+  get #output(): ConnectionFacts["output"] {
+    if ((this.#socket.pendingBytes ?? 0) > 0) return "socket";
+    if (this.#sender.isBlocked) return "peer";
+    return this.#sender.isIdle ? "nothing" : "disk";
+  }
+
+  get #isClosed(): boolean {
+    return this.#stage === "closed";
+  }
+
+  /** The splitter or `#held` may have a whole request that is not taken up. */
+  get #hasInput(): boolean {
+    return this.#held !== null || this.#hasFrames;
+  }
+
+  /** Makes every transition. The stage changes first, because the socket and the handlers may call back. */
+  #enter(to: ConnectionStage): void {
+    assert(NEXT_STAGES[this.#stage].includes(to), "a connection cannot make this transition", this.#stage, to);
+    this.#stage = to;
+    if (to === "draining") this.#dropRequests();
+    else if (to === "lingering") {
+      assert(this.inFlight === 0 && this.#sender.isIdle, "the stream ends before a response", this.inFlight);
+      assert(!this.#hasInput, "the stream ends before a request is taken up");
+      this.#progress = { ...this.#progress, endedAt: this.#host.clock.monotonicMs() };
+      if (this.#isPaused) this.#socket.resume();
+      this.#socket.end();
+    } else if (to === "closed") {
+      this.#letGo();
+      assert(this.#heldBytes === 0, "a closed connection holds requests", this.#heldBytes);
+      assert(this.#responseBytes === 0, "a closed connection holds responses", this.#responseBytes);
+      this.onClosed();
+      this.#host.closed(this);
     }
-    if (this.#mutedUntil > 0 || this.#meter.isWaiting) this.#activeAt = now;
-    // A request may wait for days; but a paused socket does not tell that its peer has gone.
-    const isServed = this.inFlight > 0 && (hasTakenUp || !this.#isPaused);
-    if (isIdle ? isServed : hasSent) this.#activeAt = now;
-    const isWaitedFor = this.#isPaused || this.inFlight > 0;
-    if (this.partialBytes === 0 || hasTakenUp || isWaitedFor) this.#frameBeganAt = now;
-    const frameMs = now - this.#frameBeganAt;
-    if (frameMs > RECEIVE_GRACE_MS && this.partialBytes < (frameMs / 1000) * RECEIVE_BYTES_PER_SECOND_MIN) {
-      this.abort("a request arrives too slowly");
-    } else if (idleMsMax >= 0 && now - this.#activeAt > idleMsMax) {
-      const isHalf = this.partialBytes > 0;
-      this.abort(isBlocked ? "the peer does not read" : isHalf ? "a request is incomplete" : "idle");
-    }
+  }
+
+  /** Returns its memory, and abandons the calls in flight. */
+  #letGo(): void {
+    this.#cancelMute?.();
+    this.#sender.drop();
+    this.#countResponses();
+    this.#release(this.#heldBytes);
+    this.#meter.release();
+    const waiting = this.#calls.slice(this.#first);
+    this.#calls = [];
+    this.#first = 0;
+    this.#dropRequests();
+    for (const call of waiting) call.onAbandoned?.();
+    for (const call of waiting) if (call.write != null && call.reply === null) this.#host.abandonedWrites.add(call);
   }
 
   /** Takes up requests and sends answers for as long as either makes progress. */
@@ -430,7 +455,7 @@ export abstract class Connection<Call extends Exchange = Exchange>
   #takeUp(turnEndsAt: number): number {
     const { clock } = this.#host;
     let taken = 0;
-    while (!this.#isClosed && !this.#isEnding && this.#mayTakeUp()) {
+    while (takesRequests(this.#stage) && this.#mayTakeUp()) {
       this.#held ??= this.#nextFrame();
       const frame = this.#held;
       if (frame === null || !this.#isTurnOf(frame)) break;
@@ -517,10 +542,9 @@ export abstract class Connection<Call extends Exchange = Exchange>
   /** Reading stops while requests wait or the meter allows nothing, and goes on when that is over. */
   updateReading(): void {
     if (this.#isClosed || this.#isRunning) return;
-    const waits = (this.#held !== null || this.#hasFrames);
     const isFull = this.#heldBytes > CONNECTION_REQUEST_BYTES_MAX && this.inFlight > 0;
-    let pause = waits || isFull || this.#mutedUntil > 0;
-    if (this.#host.requestMemory.isPressed && !this.#isEnding) pause = !this.#meter.limit(pause);
+    let pause = this.#hasInput || isFull || this.#mutedUntil > 0;
+    if (this.#host.requestMemory.isPressed && takesRequests(this.#stage)) pause = !this.#meter.limit(pause);
     else if (this.#meter.isOn) this.#meter.lift();
     if (pause === this.#isPaused) return;
     this.#isPaused = pause;
@@ -590,13 +614,8 @@ export abstract class Connection<Call extends Exchange = Exchange>
   }
 
   #endWhenDone(): void {
-    if (this.#endedAt !== null || this.#isClosed || !(this.#isEnding || this.#peerEnded)) return;
-    if (this.inFlight > 0 || !this.#sender.isIdle) return;
-    if (!this.#isEnding && (this.#held !== null || this.#hasFrames)) return;
-    this.#endedAt = this.#host.clock.monotonicMs();
-    if (this.#isPaused) this.#socket.resume();
-    this.#isEnding = true;
-    this.#socket.end();
+    if (this.#stage !== "half closed" && this.#stage !== "draining") return;
+    if (this.inFlight === 0 && this.#sender.isIdle && !this.#hasInput) this.#enter("lingering");
   }
 
   #broken(error: unknown): void {
