@@ -1,3 +1,4 @@
+import { fstatSync } from "node:fs";
 import { assert } from "../engine/core/base/assert.ts";
 import { CODEC_MASK } from "../engine/core/model/record_batch.ts";
 import { clearScan } from "./batch_scan.ts";
@@ -121,7 +122,10 @@ export class ShimNative {
     if (result >= 0 || !isUnavailable(result)) return result;
     // EOPNOTSUPP is the normal response of tmpfs and overlayfs.
     if (result !== -EOPNOTSUPP) noteRefusal("preadv2", errnoName(result), COLD_READS_BLOCK);
-    return this.pread(fd, target, targetAt, length, position);
+    // No page is resident beyond the end of the file.
+    const isCold = this.isResident(fd, position, length) === false &&
+      this.isResident(fd, position, Math.max(0, Math.min(length, fstatSync(fd).size - position))) === false;
+    return isCold ? -EAGAIN : this.pread(fd, target, targetAt, length, position);
   }
 
   pwrite(

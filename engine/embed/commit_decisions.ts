@@ -7,10 +7,10 @@ import type { Offset } from "../core/model/offsets.ts";
 import { nextOffsetOf } from "../core/model/record_batch.ts";
 import { TRANSACTION_STATE_TOPIC } from "../server/coordinators/runtime/internal_topic.ts";
 import { partitionOfKey } from "../server/coordinators/runtime/key_partition.ts";
-import { readPlanned } from "../server/coordinators/runtime/stored_keys.ts";
 import { parseTransactionRecord, tombstone } from "../server/coordinators/transaction/transaction_records.ts";
 import { TransactionState } from "../server/coordinators/transaction/transaction_state.ts";
 import type { CommitDecision } from "../storage/log/read_only_transactions.ts";
+import { copyBlocking } from "../storage/read/copy_ranges.ts";
 import { isOutOfRange } from "../storage/segment/read_plan.ts";
 
 /** One process owns a data directory, so one id is enough, and the next owner fences this one's open transaction. */
@@ -42,7 +42,7 @@ export class CommitDecisions {
       const plan = log.planRead(from, READ_BYTES, true);
       if (isOutOfRange(plan)) continue;
       if (plan.byteCount === 0) break;
-      this.#replay(readPlanned(plan));
+      this.#replay(copyBlocking(plan));
       if (this.#next === from)
         throw new KafkaError(ErrorCode.CORRUPT_MESSAGE, `${log.dir} is damaged at offset ${from}`);
     }

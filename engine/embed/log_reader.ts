@@ -1,31 +1,26 @@
 import { assert } from "../core/base/assert.ts";
 import type { Clock } from "../io/clock.ts";
-import { FILE_CLOSED } from "../io/disk.ts";
 import { keepProcessAlive, keepingAlive } from "../io/keep_alive.ts";
 import { Turn, endOfTick } from "../io/async/turn.ts";
-import { COLD_LOOKS_MAX } from "../storage/segment/pending_read.ts";
-import { AbortedProducers } from "../core/model/aborted_producers.ts";
-import { UNPACKED_BYTES_MAX, batchesIn } from "../core/model/batch_run.ts";
-import type { BatchSpan } from "../core/model/batch_run.ts";
+import { UNPACKED_BYTES_MAX } from "../core/model/batch_run.ts";
 import { CompressionError } from "../core/model/compression.ts";
 import type { Codecs } from "../core/model/compression.ts";
 import { ErrorCode } from "../core/model/error_code.ts";
-import { DiskFault, KafkaError, UsageError } from "../core/model/errors.ts";
-import { startsLegacy, upgradedRun } from "../io/codecs/legacy_upgrade.ts";
+import { KafkaError, UsageError } from "../core/model/errors.ts";
 import type { Offset } from "../core/model/offsets.ts";
 import * as batch from "../core/model/record_batch.ts";
-import { RecordsError } from "../core/model/records.ts";
-import type { Crc32c, RecordOf, StoredRecord, TakeField } from "../core/model/records.ts";
-import type { FileRange } from "../storage/segment/read_plan.ts";
-import type { Isolation } from "../storage/partition/partition.ts";
+import type { RecordOf, StoredRecord, TakeField } from "../core/model/records.ts";
+import { LogCursor, damagedBatch, nameOf } from "../storage/read/log_cursor.ts";
+import type { BatchRun, RunOptions } from "../storage/read/log_cursor.ts";
+import type { Isolation } from "../storage/read/log_source.ts";
 import { ReadMemory } from "./read_memory.ts";
 import { requireKnown, requireOneOf, requireSignal } from "./options.ts";
 import type { OptionTable } from "./options.ts";
-import type { ReadableLog, RecordsPlan } from "./readable_log.ts";
+import type { ReadableLog } from "./readable_log.ts";
 import { RecordIterator } from "./record_iterator.ts";
 import type { RecordSource } from "./record_iterator.ts";
 import { RunRecords } from "./run_records.ts";
-import type { Run, RunReading } from "./run_records.ts";
+import type { RunReading } from "./run_records.ts";
 import { FollowStop } from "./follow_stop.ts";
 import { ignore } from "../io/async/wait.ts";
 
@@ -61,7 +56,6 @@ export interface LogReaderParts {
   readonly source: ReadableLog;
   readonly clock: Clock;
   readonly codecs: Codecs;
-  readonly crc32c: Crc32c;
   /** A copy of a small field. */
   readonly copy: TakeField;
   /** Fires when the log is closed. */
@@ -70,13 +64,6 @@ export interface LogReaderParts {
   readonly requireOpen: () => void;
   /** Throws KafkaError if the source cannot tell which of the records that it has found are committed. */
   readonly requireCommitted?: () => void;
-}
-
-export interface PlacedRun extends Run {
-  /** The offset after the run. */
-  readonly next: Offset;
-  /** Where `bytes` came from, in order. Empty if they were converted from an older format. */
-  readonly ranges: readonly FileRange[];
 }
 
 interface ReadRequest {
@@ -94,9 +81,6 @@ interface ReadRequest {
 const READ_BYTES_DEFAULT = 1024 * 1024;
 /** What is done once for all of them costs nothing then, and they fit into the processor's cache. */
 const RECORDS_TOGETHER_MAX = 500;
-
-/** One step of warming: long enough to be worth a thread, short enough not to hold it. */
-const WARM_STEP_BYTES = 1024 * 1024;
 
 /**
  * LogReader: the ways to read a log from a given offset.
@@ -184,7 +168,7 @@ export class LogReader {
   }
 
   /** For the key index, which needs to know where in its files a batch lies. Runs may have no spans. */
-  runs(options: ReadOptions): AsyncGenerator<PlacedRun, void, undefined> {
+  runs(options: ReadOptions): AsyncGenerator<BatchRun, void, undefined> {
     return this.#runs(this.#begin(options, null), null);
   }
 
@@ -244,41 +228,39 @@ export class LogReader {
   }
 
   /** Without `memory` each run has its own. */
-  async *#runs(request: ReadRequest, memory: ReadMemory | null): AsyncGenerator<PlacedRun, void, undefined> {
-    const { source } = this.#parts;
+  async *#runs(request: ReadRequest, memory: ReadMemory | null): AsyncGenerator<BatchRun, void, undefined> {
+    const { clock, codecs, source } = this.#parts;
     const { end, isolation, maxBytes, resetsToEarliest } = request;
-    let next = request.from;
-    let looks = 0;
-    const turn = new Turn(this.#parts.clock);
-    while (!this.#isOver(request) && (end === null || next < end)) {
-      const plan = source.planRead(next, maxBytes, isolation, true, looks === COLD_LOOKS_MAX);
-      looks = plan.pending?.source === "disk" ? looks + 1 : 0;
-      if (plan.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE && resetsToEarliest) {
-        // Retention, or a deletion of records, overtook the reader.
-        next = source.log.logStartOffset;
-        continue;
+    const cursor = new LogCursor(source, request.from, isolation, "leader");
+    const turn = new Turn(clock);
+    const options: RunOptions = {
+      codecs,
+      end,
+      maxBytes,
+      onOutOfRange: resetsToEarliest ? "restart" : "fail",
+      room: memory?.room,
+      during: keepingAlive,
+      giveWay: () => endOfTick(clock),
+    };
+    while (!this.#isOver(request) && (end === null || cursor.offset < end)) {
+      let run: BatchRun | null;
+      try {
+        run = await cursor.read(options);
+      } catch (error) {
+        if (this.#isOver(request)) break;
+        throw isTooLarge(error) ? this.#damaged(cursor.offset, "", error.cause) : error;
       }
-      if (plan.errorCode !== ErrorCode.NONE) throw refused(source, plan.errorCode, next);
-      if (plan.pending !== undefined) {
-        await keepingAlive(plan.pending.load());
-        continue;
-      }
-      if (plan.byteCount === 0) {
+      if (run === null) {
         if (end !== null || request.stop!.isRequested) return;
-        await this.#progress(next, request);
+        await this.#progress(cursor.offset, request);
         continue;
       }
       if (isolation === "committed") this.#parts.requireCommitted?.();
-      const stored = loadedOf(plan, memory) ?? await this.#read(plan, next, memory);
-      if (stored === null) continue;
-      const bytes = startsLegacy(stored) ? await this.#upgraded(stored, next) : stored;
-      const run = this.#checked(bytes, plan.abortedTransactions, next, end);
-      next = run.next;
-      yield { ...run, ranges: bytes === stored ? plan.ranges : [] };
+      yield run;
       // What is in the page cache needs no waiting: timers and sockets are to have their turn all the same.
       if (turn.isOver) await turn.next();
     }
-    if (end !== null && next < end && this.#isCutShort(request)) throw this.#closedEarly();
+    if (end !== null && cursor.offset < end && this.#isCutShort(request)) throw this.#closedEarly();
   }
 
   /** A read that ends without an error must have been complete, unless its own signal ended it. */
@@ -291,86 +273,13 @@ export class LogReader {
     return new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, text);
   }
 
-  /** Null: the records were deleted in the meantime, and a new plan will say so. */
-  async #read(
-    { byteCount, ranges }: RecordsPlan,
-    next: Offset,
-    memory: ReadMemory | null,
-  ): Promise<Uint8Array | null> {
-    const { source } = this.#parts;
-    try {
-      const bytes = memory?.room(byteCount) ?? new Uint8Array(byteCount);
-      let at = 0;
-      for (const { file, position, length } of ranges) {
-        for (let done = 0; done < length; done += WARM_STEP_BYTES) {
-          const step = Math.min(WARM_STEP_BYTES, length - done);
-          // What is not in the page cache is fetched off the loop, which would stall otherwise.
-          if (!file.isResident(position + done, step)) await file.warm(position + done, step);
-          const count = file.read(bytes, at, step, position + done);
-          at += count;
-          if (count < step) return bytes.subarray(0, at);
-        }
-      }
-      return bytes;
-    } catch (error) {
-      if (!(error instanceof DiskFault)) throw error;
-      // Closed: also by a compaction, which has put another file in its place.
-      const isDeleted = error.systemCode === FILE_CLOSED || source.isGone || source.log.logStartOffset > next;
-      if (isDeleted) return null;
-      throw error;
-    }
-  }
-
-  async #upgraded(stored: Uint8Array, next: Offset): Promise<Uint8Array> {
-    const { clock, codecs, crc32c } = this.#parts;
-    const giveWay = () => endOfTick(clock);
-    const tools = { codecs, crc32c, unpackedBytesMax: UNPACKED_BYTES_MAX, giveWay };
-    try {
-      return (await upgradedRun(stored, tools)).bytes;
-    } catch (error) {
-      if (!(error instanceof RecordsError || error instanceof CompressionError)) throw error;
-      throw this.#damaged(next, error.message, error);
-    }
-  }
-
-  /** The whole batches in `bytes` that end after `from` and begin before `end`, each checked. */
-  #checked(
-    bytes: Uint8Array,
-    abortedTransactions: readonly { producerId: number; firstOffset: Offset }[] | null,
-    from: Offset,
-    end: Offset | null,
-  ): Run & { readonly next: Offset } {
-    const aborted = abortedTransactions === null ? null : new AbortedProducers(abortedTransactions);
-    const spans: BatchSpan[] = [];
-    let next = from;
-    for (const span of batchesIn(bytes, 0, bytes.length)) {
-      const { start } = span;
-      if (end !== null && batch.baseOffsetOf(bytes, start) >= end) {
-        next = end; // a compaction has taken what was left before it
-        break;
-      }
-      const crc = this.#parts.crc32c(bytes, start + batch.ATTRIBUTES_AT, span.end);
-      if (crc !== batch.crcOf(bytes, start)) throw this.#damaged(next, "its CRC does not match");
-      const after = batch.nextOffsetOf(bytes, start);
-      if (after <= next) continue;
-      next = after;
-      if (aborted?.covers(bytes, span) !== true) spans.push(span);
-    }
-    if (next === from) throw this.#damaged(next, "there is no complete batch there");
-    return { bytes, spans, next };
-  }
-
   #damaged(offset: Offset, reason: string, cause?: unknown): KafkaError {
     const where = nameOf(this.#parts.source);
     if (cause instanceof CompressionError && cause.code === "TOO_LARGE") {
       const text = `the batch at offset ${offset} of ${where} decompresses to more than ${UNPACKED_BYTES_MAX} bytes`;
       return new KafkaError(ErrorCode.CORRUPT_MESSAGE, `${text}: read it with readBatches or a Kafka client`, cause);
     }
-    return new KafkaError(
-      ErrorCode.CORRUPT_MESSAGE,
-      `the batch at offset ${offset} of ${where} is damaged: ${reason}`,
-      cause,
-    );
+    return damagedBatch(this.#parts.source, offset, reason, cause);
   }
 
   #readableEnd(isolation: Isolation): Offset {
@@ -418,15 +327,6 @@ function iterate<Item>(
   return stop === null ? begin(null) : stop.attach(begin(stop));
 }
 
-/** A copy of the records, where the search for them has read them already: so at the end of the log. */
-function loadedOf({ ranges }: RecordsPlan, memory: ReadMemory | null): Uint8Array | null {
-  const loaded = ranges.length === 1 ? ranges[0]!.loaded?.take() : null;
-  if (loaded == null) return null;
-  const bytes = memory?.room(loaded.length) ?? new Uint8Array(loaded.length);
-  bytes.set(loaded);
-  return bytes;
-}
-
 interface Taken<Item> {
   readonly records: Item[];
   /** What came in place of the next record. */
@@ -447,18 +347,8 @@ function upTo<Item>(source: RecordSource<Item>, count: number): Taken<Item> {
   }
 }
 
-function nameOf(source: ReadableLog): string {
-  return `${source.topic}-${source.index}`;
-}
-
-function refused(source: ReadableLog, code: ErrorCode, next: Offset): KafkaError {
-  const { logStartOffset } = source.log;
-  const reason = code === ErrorCode.OFFSET_OUT_OF_RANGE
-    ? `it holds ${logStartOffset} to ${source.highWatermark}`
-    : source.isGone
-      ? "the topic was deleted, or its log closed"
-      : "the disk failed, or the data there is damaged";
-  return new KafkaError(code, `cannot read ${nameOf(source)} at offset ${next}: ${reason}`);
+function isTooLarge(error: unknown): error is KafkaError {
+  return error instanceof KafkaError && error.cause instanceof CompressionError && error.cause.code === "TOO_LARGE";
 }
 
 function wholeNumber(name: string, value: number, min: number): number {

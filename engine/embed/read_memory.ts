@@ -27,14 +27,14 @@ export class ReadMemory {
   }
 
   /** Invalidates the previously returned buffer. Fields extracted from it stay valid. */
-  room(byteCount: number): Uint8Array {
+  readonly room = (byteCount: number): Uint8Array => {
     this.#blockSource = null;
     if (this.#isHeld || this.#bytes.length < byteCount) {
       this.#bytes = new Uint8Array(byteCount);
       this.#isHeld = false;
     }
     return this.#bytes.length === byteCount ? this.#bytes : this.#bytes.subarray(0, byteCount);
-  }
+  };
 
   /** Extracts a field that stays valid after later reads. */
   readonly field: TakeField = (bytes, start, end) => {

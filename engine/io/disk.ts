@@ -182,6 +182,9 @@ export interface DirectoryEntry {
   readonly isDirectory: boolean;
 }
 
+/** `readLater` has buffers of this size. A longer read allocates one. */
+export const READ_LATER_BYTES = 1024 * 1024;
+
 /** What a reader needs of a file. */
 export interface FileReader {
   readonly path: string;
@@ -198,6 +201,8 @@ export interface FileReader {
   isResident(position: number, length: number): boolean;
   /** Reads the range into the page cache, off the loop. `isExact`: without the kernel's readahead. */
   warm(position: number, length: number, isExact?: boolean): Promise<void>;
+  /** `read` off the loop. The bytes are valid during `use`, which is called once. */
+  readLater(position: number, length: number, use: (bytes: Uint8Array) => void): Promise<void>;
   /** The descriptor, pinned until `giveBack`: for sendfile. Pairs may nest. */
   borrow(): number;
   giveBack(): void;

@@ -5,7 +5,6 @@ import { KafkaError } from "../core/model/errors.ts";
 import type { Offset } from "../core/model/offsets.ts";
 import type { Lifetime } from "../io/async/lifetime.ts";
 import type { Clock } from "../io/clock.ts";
-import { scans } from "../io/scans.ts";
 import { replayReplica } from "../server/coordinators/runtime/shard_load.ts";
 import type { ReplayTarget } from "../server/coordinators/runtime/shard_load.ts";
 import type { RegistryRequest, RegistryResponse } from "../server/kafka/registry_service.ts";
@@ -129,12 +128,7 @@ export class ReplicaCopy {
 
   #replay(target: ReplayTarget, isolation: "uncommitted" | "written"): Promise<Offset> {
     const isCancelled = (): boolean => this.#parts.lifetime.isStopped || !this.isValid;
-    return replayReplica(
-      { ...this.#parts, crc32c: scans().crc32c, isCancelled },
-      target,
-      this.#committedOffset,
-      isolation,
-    );
+    return replayReplica({ ...this.#parts, isCancelled }, target, this.#committedOffset, isolation);
   }
 }
 

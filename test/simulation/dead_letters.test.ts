@@ -203,7 +203,7 @@ test("a record above the high watermark, as on a new leader, is not taken for a 
   const partition = harness.node(1).store!.partitions.find("t", 0)!;
   const lease = { brokerId: 1, topicId: partition.topicId };
   harness.until(() => partition.highWatermark === 1 && isHeld(harness.node(1).store!.image, lease));
-  const originals = new OriginalRecords(partition, harness.node(1).store!.clock, codecs);
+  const originals = new OriginalRecords(partition, codecs);
   harness.produce("t", "b", 0, 1);
   expect([partition.highWatermark, partition.log.logEndOffset]).toEqual([1, 2] as Offset[]);
   expect(() => harness.world.wait(originals.at(1 as Offset))).toThrow("OFFSET_NOT_AVAILABLE");

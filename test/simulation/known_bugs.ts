@@ -284,7 +284,11 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     file: "engine/storage/partition/leadership.ts",
     right: "return hasDeleted || isOtherSource;",
     wrong: "return hasDeleted;",
-    also: { file: "engine/server/kafka/handlers/fetch.ts", right: " || this.#mustReport(planned)", wrong: "" },
+    also: {
+      file: "engine/server/kafka/fetch/response_plan.ts",
+      right: "replicaId >= 0 && partition!",
+      wrong: "false && partition!",
+    },
     isOfSequenceOnly: true,
   },
   "silent-rejoin": {

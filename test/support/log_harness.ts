@@ -230,7 +230,7 @@ export async function microtasks(): Promise<void> {
 
 /** The stored bytes of [from, upTo). */
 export function readBytes(log: Log, from: number, upTo: number, maxBytes = 1e9): Uint8Array {
-  const plan = log.planRead(from as Offset, upTo as Offset, maxBytes, true);
+  const plan = log.planBlockingRead(from as Offset, upTo as Offset, maxBytes, true);
   if (isOutOfRange(plan)) throw new Error(`${from} is out of range`);
   const bytes = new Uint8Array(plan.byteCount);
   let at = 0;

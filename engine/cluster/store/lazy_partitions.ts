@@ -80,15 +80,22 @@ export class LazyPartitions extends PartitionTable {
    */
   openLongLogs(named: Iterable<NamedPartition>): Promise<void> | null {
     if (!this.mayHaveLongLogsToOpen) return null;
-    return this.#openLongLogs(named[Symbol.iterator](), new Turn(this.#options.clock));
+    return this.#openInTurns(named[Symbol.iterator](), new Turn(this.#options.clock), false);
   }
 
-  #openLongLogs(named: Iterator<NamedPartition>, turn: Turn): Promise<void> | null {
+  /** Like `openLongLogs`, and opens the short ones too. */
+  openAll(named: Iterable<NamedPartition>): Promise<void> | null {
+    return this.#openInTurns(named[Symbol.iterator](), new Turn(this.#options.clock), true);
+  }
+
+  #openInTurns(named: Iterator<NamedPartition>, turn: Turn, opensShort: boolean): Promise<void> | null {
     for (let next = named.next(); next.done !== true; next = named.next()) {
       const [topic, index] = next.value;
       if (topic?.partitions[index] === undefined || this.openedAt(topic.name, index) !== undefined) continue;
-      const wait = this.#options.openIfLong(topic.name, index) ?? (turn.isOver ? turn.next() : null);
-      if (wait !== null) return wait.then(() => this.#openLongLogs(named, turn) ?? undefined);
+      const long = this.mayHaveLongLogsToOpen ? this.#options.openIfLong(topic.name, index) : null;
+      if (long === null && opensShort) this.#open(topic, index);
+      const wait = long ?? (turn.isOver ? turn.next() : null);
+      if (wait !== null) return wait.then(() => this.#openInTurns(named, turn, opensShort) ?? undefined);
     }
     return null;
   }
@@ -101,6 +108,10 @@ export class LazyPartitions extends PartitionTable {
   /** If it is open already. */
   openedAt(topic: string, index: number): Partition | undefined {
     return super.find(topic, index);
+  }
+
+  openedById(topicId: Uuid, index: number): Partition | undefined {
+    return super.findById(topicId, index);
   }
 
   /** Of those that are open already. */

@@ -10,7 +10,9 @@ import type { Codecs } from "../../core/model/compression.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
-import type { FetchPlan, Isolation, PartitionWaiter } from "../../storage/partition/partition.ts";
+import type { PartitionWaiter } from "../../storage/partition/partition.ts";
+import { NO_RECORDS } from "../../storage/read/log_source.ts";
+import type { Isolation, RecordsPlan } from "../../storage/read/log_source.ts";
 import { journaledRuns } from "../../storage/journal/journaled_runs.ts";
 import { ReadOnlyTransactions } from "../../storage/log/read_only_transactions.ts";
 import type { CommitDecision } from "../../storage/log/read_only_transactions.ts";
@@ -42,6 +44,7 @@ export class ReadOnlyPartition {
   readonly topicId: Uuid;
   readonly index: number;
   readonly log: ReadOnlyLog;
+  readonly isFollowing = false;
   readonly #transactions: ReadOnlyTransactions;
   readonly #heldBack: HeldBackRecords;
   readonly #isRefreshManual: boolean;
@@ -146,19 +149,19 @@ export class ReadOnlyPartition {
     return this.log.isGone;
   }
 
-  planRead(
-    from: Offset,
-    maxBytes: number,
-    isolation: Isolation,
-    minOneBatch: boolean,
-  ): Pick<FetchPlan, "errorCode" | "ranges" | "byteCount" | "abortedTransactions"> {
+  /** The owner's scrub finds it. */
+  reportDamage(): ErrorCode {
+    return ErrorCode.CORRUPT_MESSAGE;
+  }
+
+  planRead(from: Offset, maxBytes: number, isolation: Isolation, minOneBatch: boolean): RecordsPlan {
     if (from >= this.log.logEndOffset) this.log.refresh();
-    if (this.log.isGone) return { ...NOTHING, errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER };
+    if (this.log.isGone) return { ...NO_RECORDS, errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER };
     const isCommitted = isolation === "committed";
     const plan = this.log.planRead(from, maxBytes, minOneBatch, isCommitted ? this.lastStableOffset : Infinity);
-    if (isOutOfRange(plan)) return { ...NOTHING, errorCode: ErrorCode.OFFSET_OUT_OF_RANGE };
+    if (isOutOfRange(plan)) return { ...NO_RECORDS, errorCode: ErrorCode.OFFSET_OUT_OF_RANGE };
     const abortedTransactions = isCommitted ? this.#transactions.abortedIn(from, plan) : null;
-    return { ...NOTHING, ranges: plan.ranges, byteCount: plan.byteCount, abortedTransactions };
+    return { ...NO_RECORDS, ranges: plan.ranges, byteCount: plan.byteCount, abortedTransactions };
   }
 
   offsetForTimestamp(timestamp: TimestampMs): TimestampHit | null | Promise<TimestampHit | null> {
@@ -205,5 +208,3 @@ export class ReadOnlyPartition {
     }
   }
 }
-
-const NOTHING = { errorCode: ErrorCode.NONE, ranges: [], byteCount: 0, abortedTransactions: null };

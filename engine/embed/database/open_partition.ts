@@ -83,12 +83,11 @@ export class OpenPartition<Source extends SourcePartition = SourcePartition> imp
   }
 
   newReader(closed: AbortSignal): LogReader {
-    const { crc32c } = scans();
     const copy: TakeField = (bytes, start, end) => scans().copyOf(bytes, start, end);
     const requireOpen = (): void => {
       if (closed.aborted) throw closedError();
     };
-    return new LogReader({ ...this.machine, source: this.partition, crc32c, copy, closed, requireOpen });
+    return new LogReader({ ...this.machine, source: this.partition, copy, closed, requireOpen });
   }
 
   /** Each read begins with this, so that it sees what another process has committed. */

@@ -153,9 +153,10 @@ class Kit implements TestBroker {
     return this.#read(topic, how);
   }
 
-  #read(topic: string, how: Required<RecordsOptions>): ReadRecord[] {
+  async #read(topic: string, how: Required<RecordsOptions>): Promise<ReadRecord[]> {
     const { codecs } = this.#anyBroker;
-    return this.#topic(topic).partitions.flatMap((_, index) => [...recordsIn(this.#led(topic, index), codecs, how)]);
+    const partitions = this.#topic(topic).partitions.map((_, index) => this.#led(topic, index));
+    return (await Promise.all(partitions.map((partition) => recordsIn(partition, codecs, how)))).flat();
   }
 
   async waitForRecords(topic: string, count: number, options: WaitForRecordsOptions = {}): Promise<ReadRecord[]> {
@@ -163,13 +164,14 @@ class Kit implements TestBroker {
     requireName("topic", topic);
     requireWhole("count", count, 0);
     const how = withDefaults(options);
-    return this.#waitFor(`${counted(count)} in topic ${topic}`, options, (isLast) => {
+    return this.#waitFor(`${counted(count)} in topic ${topic}`, options, async (isLast) => {
       const reason = this.#whyUnreadable(topic);
       if (reason !== null) return reason;
-      const records = this.#read(topic, how);
+      const records = await this.#read(topic, how);
       if (records.length >= count) return { value: records };
       // Only the error needs the second read.
-      const hidden = isLast ? this.#read(topic, { ...how, isolation: "uncommitted" }).length - records.length : 0;
+      const all = isLast ? await this.#read(topic, { ...how, isolation: "uncommitted" }) : records;
+      const hidden = all.length - records.length;
       const more = hidden > 0 ? `, and ${hidden} more in or behind open or aborted transactions` : "";
       return `it has ${counted(records.length)}${more}`;
     });

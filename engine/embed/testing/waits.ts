@@ -30,9 +30,8 @@ export async function pollUntil<Value>(what: string, timeoutMs: number, check: C
   for (;;) {
     const startMs = clock.monotonicMs();
     const isLast = startMs >= deadlineMs;
-    const checking = check(isLast);
+    const checked = await check(isLast);
     const busyMs = clock.monotonicMs() - startMs;
-    const checked = await checking;
     if (typeof checked !== "string") return checked.value;
     if (isLast) throw new WaitTimeout(`timed out after ${timeoutMs} ms waiting for ${what}: ${checked}`);
     await pause(Math.max(POLL_MS, Math.min(busyMs * PAUSE_PER_CHECK_TIME, deadlineMs - startMs)));

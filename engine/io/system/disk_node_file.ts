@@ -15,7 +15,8 @@ import type { DirectWrite } from "../../../native/io_threads.ts";
 import { isUnavailable } from "../../../native/refusals.ts";
 import { assert } from "../../core/base/assert.ts";
 import { DiskFault } from "../../core/model/errors.ts";
-import { DIRECT_BLOCK_BYTES, FILE_CLOSED, WriteFault } from "../disk.ts";
+import { DIRECT_BLOCK_BYTES, FILE_CLOSED, READ_LATER_BYTES, WriteFault } from "../disk.ts";
+import { Semaphore } from "../async/semaphore.ts";
 import type { DiskFile, Reservation, Soon } from "../disk.ts";
 import { DescriptorSlot } from "./disk_descriptors.ts";
 import type { DescriptorPool, WriteNumbers } from "./disk_descriptors.ts";
@@ -48,6 +49,9 @@ const RESERVED_MS = 10_000;
 
 /** Larger fsyncs go to the runtime's thread pool, so that small ones do not wait behind them. */
 const SMALL_SYNC_BYTES_MAX = 256 * 1024;
+
+/** Also the reads that one disk has in flight for its readers. */
+const LENT_BUFFERS_MAX = 8;
 
 const NO_PACE = { bytes: 0, ms: -Infinity };
 
@@ -429,6 +433,15 @@ export class NodeDiskFile implements DiskFile {
     });
   }
 
+  async readLater(position: number, length: number, use: (bytes: Uint8Array) => void): Promise<void> {
+    const { latch, scratch } = this.#context;
+    await scratch.lend(length, (target) =>
+      this.#opened(async (fd) => {
+        use(target.subarray(0, await readLater(latch, { fd, path: this.path, target, length, position })));
+      }),
+    );
+  }
+
   get isClosed(): boolean {
     return this.#slot.dropped;
   }
@@ -588,10 +601,21 @@ export class NodeDiskFile implements DiskFile {
   }
 }
 
-/** Where warming reads put what nobody looks at; many of them may share it. */
+/** The buffers of one disk's reads off the loop. */
 export class Scratch {
   #bytes: Uint8Array | null = null;
+  readonly #spare: Uint8Array[] = [];
+  readonly #loans = new Semaphore(LENT_BUFFERS_MAX);
 
+  lend(length: number, use: (buffer: Uint8Array) => Promise<void>): Promise<void> {
+    return this.#loans.run(async () => {
+      if (length > READ_LATER_BYTES) return use(new Uint8Array(length));
+      const buffer = this.#spare.pop() ?? new Uint8Array(READ_LATER_BYTES);
+      await use(buffer).finally(() => this.#spare.push(buffer));
+    });
+  }
+
+  /** Where warming reads put what nobody looks at; many of them may share it. */
   get bytes(): Uint8Array {
     this.#bytes ??= new Uint8Array(WARM_STEP_BYTES);
     return this.#bytes;

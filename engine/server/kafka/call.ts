@@ -379,7 +379,9 @@ function declaredApi<Q extends Fields, R extends Fields, S extends NodeServices>
       tellRefusal(call, value, asked);
       const whole = { ...value, throttleTimeMs: 0 } as unknown as InputOfFields<R>;
       if (!hasMoreElements(whole, ENCODED_AT_ONCE_ELEMENTS_MAX)) return call.answer(new MessageReply(response, whole));
-      return answerInTurns(call, response, whole).catch((error: unknown) => failCall(call, error));
+      return encodeReplyInTurns(call, response, whole)
+        .then((reply) => call.answer(reply))
+        .catch((error: unknown) => failCall(call, error));
     };
     return answer instanceof Promise ? answer.then(send, (error: unknown) => failCall(call, error)) : send(answer);
   };
@@ -411,17 +413,17 @@ function declaredApi<Q extends Fields, R extends Fields, S extends NodeServices>
 }
 
 /** For a large response: encodes it first, and yields meanwhile. */
-export async function answerInTurns<F extends Fields>(
+export async function encodeReplyInTurns<F extends Fields>(
   call: NodeCall,
   message: Message<F>,
   value: InputOfFields<F>,
-): Promise<void> {
+): Promise<Reply> {
   const { clock, quotas } = call.services;
   // The throttle time is part of the bytes, so it cannot wait until they are sent.
   if (quotas !== null) call.throttle(quotas.charge(call));
   const steps = encodeInSteps(message, call.version, { ...value, throttleTimeMs: call.throttleMs });
   const segments = await requestTurn(clock).finish(steps);
-  call.answer({ writeBody: (writer) => segments.forEach((segment) => writer.insert(segment)) });
+  return { writeBody: (writer) => segments.forEach((segment) => writer.insert(segment)) };
 }
 
 /** Takes the arguments of `ServedApi.serve`. Throws WireError. */

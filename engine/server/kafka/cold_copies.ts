@@ -4,8 +4,8 @@ import { DiskFault } from "../../core/model/errors.ts";
 import { ignore, sleep } from "../../io/async/wait.ts";
 import type { Clock } from "../../io/clock.ts";
 import { isCold } from "../../io/volume/background.ts";
-import type { SizedFile } from "../../io/volume/background.ts";
 import type { FetchPlan, Partition } from "../../storage/partition/partition.ts";
+import type { FileRange } from "../../storage/segment/read_plan.ts";
 
 /** What one partition sends to one new replica. */
 interface Copy {
@@ -47,13 +47,9 @@ export class ColdCopies {
     const copy = this.#copyOf(partition, brokerId, state!.partitionEpoch, lag);
     if (copy.isReading) return true;
     if (!copy.isGaining || copy.readOffset === offset) return false;
-    const segments = partition.log.readableSegments;
-    const reads = ranges.flatMap((range) =>
-      segments.filter(({ file }) => file === range.file).map((segment) => ({ ...range, segment })),
-    );
-    if (!reads.some(needsRead)) return false;
+    if (!ranges.some(needsRead)) return false;
     const read = async (): Promise<void> => {
-      for (const { length, position, segment } of reads) {
+      for (const { length, position, segment } of ranges) {
         await background.warm(segment, position, length, (ms) => sleep(this.#clock, ms));
       }
     };
@@ -84,7 +80,7 @@ export class ColdCopies {
   }
 }
 
-function needsRead({ length, position, segment }: FetchPlan["ranges"][number] & { segment: SizedFile }): boolean {
+function needsRead({ length, position, segment }: FileRange): boolean {
   try {
     return isCold(segment, position, length);
   } catch (error) {

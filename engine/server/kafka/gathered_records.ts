@@ -1,3 +1,4 @@
+import { copyCached } from "../../storage/read/copy_ranges.ts";
 import type { FileRange } from "../../storage/segment/read_plan.ts";
 import { SMALL_FETCH_BYTES_MAX } from "../net/broker_limits.ts";
 import { FileHole } from "../net/exchange.ts";
@@ -25,22 +26,10 @@ export class GatheredRecords {
     if (loaded != null) return loaded;
     const start = this.#byteCount;
     const fits = byteCount <= bytesMaxOf(ranges[0]!) && start + byteCount <= this.#scratch.length;
-    if (!fits || !ranges.every(isResident)) return new FileHole(ranges, byteCount);
-    for (const { file, position, length } of ranges) {
-      const got = file.read(this.#scratch, this.#byteCount, length, position);
-      if (got < length) throw new Error(`${file.path} ended before a range that was to be sent`);
-      this.#byteCount += length;
-    }
-    return this.#scratch.subarray(start, this.#byteCount);
-  }
-
-  /** For records that were just written: one read finds out whether they are cached, and copies them. */
-  recentRecordsOf(range: FileRange): Uint8Array | FileHole {
-    const { file, length, position } = range;
-    const start = this.#byteCount;
-    const fits = length <= bytesMaxOf(range) && start + length <= this.#scratch.length;
-    if (!fits || file.readCached(this.#scratch, start, length, position) < length) return new FileHole([range], length);
-    this.#byteCount += length;
+    // A miss since the plan has made them unverified, even if they are back in the page cache.
+    const isCopied = fits && ranges.every(isVerified) && copyCached(ranges, this.#scratch, start) === byteCount;
+    if (!isCopied) return new FileHole(ranges, byteCount);
+    this.#byteCount += byteCount;
     return this.#scratch.subarray(start, this.#byteCount);
   }
 }
@@ -49,6 +38,6 @@ function bytesMaxOf({ file, length, position }: FileRange): number {
   return file.storedLength(position, length) === 0 ? TAIL_BYTES_MAX : SMALL_FETCH_BYTES_MAX;
 }
 
-function isResident({ file, position, length }: FileRange): boolean {
-  return file.isResident(position, length);
+function isVerified({ file, position, length }: FileRange): boolean {
+  return file.verified.covers(position, position + length);
 }

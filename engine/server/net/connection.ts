@@ -28,6 +28,7 @@ import type { Exchange } from "./exchange.ts";
 import { ReadMeter } from "./read_meter.ts";
 import type { MeteredConnection } from "./read_meter.ts";
 import type { LaneKey, RequestMemory } from "./request_memory.ts";
+import { SENDABLE_RANGES } from "../../storage/read/verify_range.ts";
 import { Sender } from "./sender.ts";
 
 const ABORT_REASONS: Readonly<Record<Exclude<Deadline, "linger" | "deleted file">, string>> = {
@@ -126,7 +127,7 @@ export abstract class Connection<Call extends Exchange = Exchange>
     this.openedAt = host.clock.monotonicMs();
     this.#splitter = new FrameSplitter(host.frameBytesMax);
     this.#meter = new ReadMeter(host.requestMemory, this, this.#splitter, socket);
-    this.#sender = new Sender(socket, {
+    this.#sender = new Sender(socket, SENDABLE_RANGES, {
       onIdle: () => this.#run(),
       onBroken: (error) => this.#broken(error),
       onCold: () => this.onColdRead(),

@@ -1,5 +1,4 @@
 import { assert } from "../../core/base/assert.ts";
-import type { FileReader } from "../../io/disk.ts";
 import { FILE_TOO_SHORT, FileTooShort, SOCKET_CLOSED } from "../../io/net.ts";
 import type { Socket } from "../../io/net.ts";
 import type { FileRange } from "../../storage/segment/read_plan.ts";
@@ -9,15 +8,6 @@ import type { FileRange } from "../../storage/segment/read_plan.ts";
  * there. Twice the 1 MiB that consumers ask of a partition, because a batch of that size comes whole.
  */
 const STEP_BYTES = 2 * 1024 * 1024;
-
-/** Read beyond a cold range: the next request looks there for the header of the next batch, on the loop. */
-const READ_ON_BYTES = 64 * 1024;
-
-/**
- * Read ahead of a consumer that meets the disk while it reads a log in order: the disk works while the
- * consumer does (bench/load, "cold").
- */
-const READ_AHEAD_BYTES = 4 * 1024 * 1024;
 
 /** Sent parts are forgotten together, once there are so many. */
 const SENT_PARTS_MAX = 64;
@@ -30,6 +20,13 @@ const PINNED_RATIO_MAX = 2;
 
 /** What may stand between two answers: bytes, or a part of a file. */
 export type Part = Uint8Array | FileRange;
+
+/** Decides whether bytes of a range may go to sendfile. See SENDABLE_RANGES. */
+export interface RangeLoader {
+  isReady(range: FileRange, position: number, length: number): boolean;
+  /** Makes the range ready up to `end`, off the loop. */
+  load(range: FileRange, end: number): Promise<void>;
+}
 
 export interface SenderEvents {
   /** Everything handed over has left, after a time in which it had not. */
@@ -51,11 +48,11 @@ export interface SenderEvents {
  *  T2  while blocked or warming nothing is offered to the socket
  *  T3  file bytes are not in memory while they wait, so that a slow reader costs no more than its heads
  *
- * Owner: one connection. Concurrency: one range is read off the loop at a time, and
- * one more ahead of it. Errors: onBroken, once.
+ * Owner: one connection. Concurrency: one range is read off the loop at a time. Errors: onBroken, once.
  */
 export class Sender {
   readonly #socket: Socket;
+  readonly #ranges: RangeLoader;
   readonly #events: SenderEvents;
   readonly #parts: Part[] = [];
   #first = 0;
@@ -64,19 +61,14 @@ export class Sender {
   #blocked = false;
   #warming = false;
   #broken = false;
-  /** Position up to which the range at hand was found in the page cache, or was read into it. */
-  #residentTo = 0;
-  /** Where the range before ended: who goes on there reads the log from end to end. */
-  #lastFile: FileReader | null = null;
-  #lastEnd = 0;
-  /** Up to where `#lastFile` is being read ahead; 0: its reader has not met the disk. */
-  #readAheadTo = 0;
-  #isReadingAhead = false;
+  /** Position up to which the range at hand was found ready, or was loaded. */
+  #readyTo = 0;
   #queuedBytes = 0;
   #sentBytes = 0;
 
-  constructor(socket: Socket, events: SenderEvents) {
+  constructor(socket: Socket, ranges: RangeLoader, events: SenderEvents) {
     this.#socket = socket;
+    this.#ranges = ranges;
     this.#events = events;
   }
 
@@ -143,6 +135,8 @@ export class Sender {
   /** The socket has room again. */
   onWritable(): void {
     this.#blocked = false;
+    // A client may stop reading for minutes, and pages may be evicted meanwhile.
+    this.#readyTo = 0;
     if (this.isIdle) return;
     this.send();
     if (this.isIdle) this.#events.onIdle();
@@ -179,55 +173,26 @@ export class Sender {
       return this.#advance(this.#socket.write(bytes, 0, bytes.length), bytes.length);
     }
     const length = Math.min(stored, STEP_BYTES);
-    const goesOn = range.file === this.#lastFile && position <= this.#lastEnd;
-    if (!goesOn) this.#readAheadTo = 0;
-    this.#lastFile = range.file;
-    this.#lastEnd = position + length;
-    if (!this.#isResident(range, position, length)) {
-      if (goesOn) this.#readAheadTo = Math.max(this.#readAheadTo, position + length + READ_ON_BYTES);
+    if (this.#readyTo < position + length && !this.#ranges.isReady(range, position, length)) {
       this.#events.onCold?.();
-      this.#warm(range, position, length);
+      this.#load(range, position + length);
       return false;
     }
-    if (this.#readAheadTo > 0) this.#readAhead(range.file);
+    this.#readyTo = Math.max(this.#readyTo, position + length);
     const taken = this.#socket.sendFile(head, head.length, range.file, position, length);
     return this.#advance(taken, head.length + length);
   }
 
-  /** Until what lies ahead is found in the page cache. A failure shows when those bytes are asked for. */
-  #readAhead(file: FileReader): void {
-    const from = Math.max(this.#readAheadTo, this.#lastEnd);
-    if (this.#isReadingAhead || from >= this.#lastEnd + READ_AHEAD_BYTES / 2) return;
-    const count = Math.min(file.size() - from, READ_AHEAD_BYTES);
-    const isMissing = count > 0 && !file.isResident(from, count);
-    this.#readAheadTo = isMissing ? from + count : 0;
-    if (!isMissing) return;
-    this.#isReadingAhead = true;
-    const done = () => void (this.#isReadingAhead = false);
-    file.warm(from, count).then(done, done);
-  }
-
-  #isResident(range: FileRange, position: number, length: number): boolean {
-    const end = position + length;
-    if (this.#residentTo >= end) return true;
-    if (!range.file.isResident(position, length)) return false;
-    this.#residentTo = end;
-    return true;
-  }
-
-  #warm(range: FileRange, position: number, length: number): void {
+  #load(range: FileRange, end: number): void {
     this.#warming = true;
-    range.file.warm(position, length + READ_ON_BYTES).then(
-      () => this.#warmed(position + length),
-      (error: unknown) => this.#fail(error),
-    );
+    this.#ranges.load(range, end).then(() => this.#warmed(end), (error: unknown) => this.#fail(error));
   }
 
   #warmed(end: number): void {
     this.#warming = false;
     if (this.#broken) return;
     // Sent even if it was pushed out again meanwhile: asking once more could go on for ever.
-    this.#residentTo = end;
+    this.#readyTo = end;
     this.send();
     if (this.isIdle && !this.#broken) this.#events.onIdle();
   }
@@ -254,7 +219,7 @@ export class Sender {
       rest -= left;
       this.#done = 0;
       this.#first++;
-      if (isFile) this.#residentTo = 0;
+      if (isFile) this.#readyTo = 0;
       else this.#queuedBytes -= left;
     }
     // Not before half are sent: moving the rest each time would be quadratic in a response's partitions.
@@ -280,7 +245,7 @@ export class Sender {
     this.#first = 0;
     this.#done = 0;
     this.#queuedBytes = 0;
-    this.#residentTo = 0;
+    this.#readyTo = 0;
   }
 
   #fail(error: unknown): void {

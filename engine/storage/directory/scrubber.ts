@@ -134,8 +134,9 @@ export class Scrubber {
       rescan: (place) => this.#rescan(place),
       changed: () => this.#saveNote(),
     });
-    this.#options.environment.suspects.listener = (place) => {
-      if (!this.#isPaused) this.#repairer!.suspect(place);
+    this.#options.environment.suspects.listener = (place, isCertain) => {
+      // A bad batch is reported and repaired even where no passes are wanted.
+      if (isCertain ? !this.#hasEnded : !this.#isPaused) this.#repairer!.suspect(place);
     };
     this.#running = Promise.all([this.#run(), this.#repairer.run(), this.#fronts.run(source)]);
   }
@@ -209,9 +210,12 @@ export class Scrubber {
   }
 
   get #isPaused(): boolean {
+    return this.#hasEnded || this.#settings.intervalMs < 0;
+  }
+
+  get #hasEnded(): boolean {
     // The files of a failed disk may end in a torn write, and nothing can be repaired there.
-    const hasFailed = this.#options.environment.disk.fault !== null;
-    return this.#lifetime.isStopped || this.#settings.intervalMs < 0 || hasFailed;
+    return this.#lifetime.isStopped || this.#options.environment.disk.fault !== null;
   }
 
   /** 0 ends a scan. */

@@ -32,17 +32,18 @@ export function findBatchRange(
   const { file, readableBytes, readableEnd } = segment;
   const known = previous?.file === file ? previous.position + previous.length : null;
   if (known !== null && known < readableBytes && readableBytes - known <= maxBytes && readableEnd <= upTo) {
-    return { file, position: known, length: readableBytes - known, endOffset: readableEnd };
+    return { segment, file, position: known, baseOffset: from, length: readableBytes - known, endOffset: readableEnd };
   }
   return scanner.run(false, () => walk(segment, scanner, known ?? positionOf(segment, from, scanner), request));
 }
 
 function walk(
-  { file, readableBytes }: ReadableSegment,
+  segment: ReadableSegment,
   scanner: HeaderScanner,
   position: number,
   { from, maxBytes, upTo }: RangeRequest,
 ): BatchRange | null {
+  const { file, readableBytes } = segment;
   if (position < 0 || position >= readableBytes) return null;
   let length = 0;
   let endOffset = from;
@@ -52,5 +53,5 @@ function walk(
     length += scanner.sizeBytes;
     endOffset = (scanner.lastOffset + 1) as Offset;
   }
-  return endOffset > from ? { file, position, length, endOffset } : null;
+  return endOffset > from ? { segment, file, position, baseOffset: from, length, endOffset } : null;
 }

@@ -28,6 +28,7 @@ import type { FrontCheckpoint, ReplicaCheckpoints } from "./log_parts.ts";
 import type { LogPolicy } from "./log_policy.ts";
 import type { ProducerState } from "../producers/producer_state.ts";
 import { OUT_OF_RANGE } from "../segment/read_plan.ts";
+import { PendingRead } from "../segment/pending_read.ts";
 import type { OutOfRange, ReadPlan } from "../segment/read_plan.ts";
 import { planRead } from "./read_planner.ts";
 import { recoverLog } from "./recovery.ts";
@@ -416,15 +417,23 @@ export class Log {
 
   /**
    * The bytes for a fetch at `from`: no batch that ends at or beyond `upTo`. Reads no more than batch
-   * headers near both ends. Throws DiskFault, KafkaError (damage), and PendingRead unless it `mayWait`.
+   * headers near both ends, and never waits for the disk. Throws DiskFault and KafkaError (damage).
    */
-  planRead(
-    from: Offset,
-    upTo: Offset,
-    maxBytes: number,
-    minOneBatch: boolean,
-    mayWait = true,
-  ): ReadPlan | OutOfRange {
+  planRead(from: Offset, upTo: Offset, maxBytes: number, minOneBatch: boolean): ReadPlan | OutOfRange | PendingRead {
+    try {
+      return this.#plan(from, upTo, maxBytes, minOneBatch, false);
+    } catch (error) {
+      if (error instanceof PendingRead) return error;
+      throw error;
+    }
+  }
+
+  /** The same for a caller that cannot go on without the bytes, and holds up the event loop for them. */
+  planBlockingRead(from: Offset, upTo: Offset, maxBytes: number, minOneBatch: boolean): ReadPlan | OutOfRange {
+    return this.#plan(from, upTo, maxBytes, minOneBatch, true);
+  }
+
+  #plan(from: Offset, upTo: Offset, maxBytes: number, minOneBatch: boolean, mayWait: boolean): ReadPlan | OutOfRange {
     if (from < this.localStartOffset || from > this.logEndOffset) return OUT_OF_RANGE;
     const bound = Math.min(upTo, this.#core.writtenOffset) as Offset;
     // A read of nothing, as for a follower that diverges, must not fail on missing or damaged records.

@@ -25,12 +25,12 @@ export class LogDamage {
     this.#known = findings;
   }
 
-  /** A reader has failed at `offset`, so the scrub verifies that segment early. */
-  suspect(offset: Offset): void {
+  /** A reader has failed at `offset`, so the scrub verifies that segment early. `isCertain`: on a bad batch. */
+  suspect(offset: Offset, isCertain = false): void {
     const { environment, log, segments } = this.#parts;
     const segment = segments.all[floorIndex(segments.all, offset)];
     if (segment === undefined) return;
-    environment.suspects.add(segment.file, { topic: log.topic, partition: log.partition, offset });
+    environment.suspects.add(segment.file, { topic: log.topic, partition: log.partition, offset }, isCertain);
   }
 
   /** Throws if `from` is damaged. In a cluster, the error makes clients look for the new leader and retry. */

@@ -3,11 +3,15 @@ import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import { RecordsError } from "../../core/model/records.ts";
+import type { Disk } from "../../io/disk.ts";
+import { andThen, runSoon } from "../../io/file_steps.ts";
+import type { Steps } from "../../io/file_steps.ts";
+import type { SealedSegment } from "../segment/sealed_segment.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
 import type { LogSegments } from "./log_segments.ts";
 import { floorIndex } from "./read_planner.ts";
 import { findMaxTimestamp, findTimestamp } from "./timestamp_lookup.ts";
-import type { TimestampHit } from "./timestamp_lookup.ts";
+import type { TimestampHit, TimestampQuery } from "./timestamp_lookup.ts";
 import { collectAborted } from "../segment/txn_index.ts";
 import type { AbortedTransaction } from "../segment/txn_index.ts";
 
@@ -27,7 +31,7 @@ export function abortedTransactions(
 
 /**
  * The first record in [from, upTo) at or after `timestamp`; "largest": the first one with the largest
- * timestamp. A promise when a compressed batch must be unpacked. Throws or rejects with KafkaError
+ * timestamp. A promise when a batch must be read from the disk or unpacked. Throws or rejects with KafkaError
  * CORRUPT_MESSAGE for damaged records.
  */
 export function recordByTime(
@@ -37,8 +41,26 @@ export function recordByTime(
   upTo: Offset,
   timestamp: TimestampMs | "largest",
 ): TimestampHit | null | Promise<TimestampHit | null> {
-  const { codecs, scanner } = environment;
-  const bounds = { segments: () => segments.all, scanner, from, upTo, codecs };
+  const { codecs, disk, scanner } = environment;
+  const opener = disk.hasThreads ? disk : undefined;
+  const bounds = { segments: () => segments.all, scanner, from, upTo, codecs, mayWait: false, opener };
+  if (opener === undefined) return lookUp(bounds, timestamp);
+  const least = timestamp === "largest" ? Infinity : timestamp;
+  return andThen(runSoon(loadLargest(disk, [...segments.sealed], least)), () => lookUp(bounds, timestamp));
+}
+
+/** Up to the first segment that has a record of `timestamp` or later. */
+function* loadLargest(disk: Disk, segments: readonly SealedSegment[], timestamp: number): Steps {
+  for (const segment of segments) {
+    if (!segment.knowsLargest && !segment.file.isClosed) yield* segment.loadLargest(disk);
+    if (segment.knowsLargest && segment.largestTimestamp().timestamp >= timestamp) return;
+  }
+}
+
+function lookUp(
+  bounds: Omit<TimestampQuery, "timestamp">,
+  timestamp: TimestampMs | "largest",
+): TimestampHit | null | Promise<TimestampHit | null> {
   try {
     const found = timestamp === "largest"
       ? findMaxTimestamp(bounds)

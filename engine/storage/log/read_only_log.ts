@@ -275,7 +275,7 @@ export class ReadOnlyLog {
     this.#extendTail(tail);
   }
 
-  /** As Log.planRead. */
+  /** As Log.planBlockingRead. */
   planRead(from: Offset, maxBytes: number, minOneBatch: boolean, bound = Infinity): ReadPlan | OutOfRange {
     const plan = this.#tryPlan(from, bound, maxBytes, minOneBatch, true);
     if (plan !== null) return plan;
@@ -294,7 +294,7 @@ export class ReadOnlyLog {
     const upTo = Math.min(bound, this.logEndOffset) as Offset;
     if (from < this.#logStartOffset || from > this.logEndOffset) return OUT_OF_RANGE;
     if (from >= upTo) return { ranges: [], byteCount: 0, startOffset: from, endOffset: from };
-    const request = { from, upTo, maxBytes, minOneBatch, known: NOWHERE };
+    const request = { from, upTo, maxBytes, minOneBatch, known: NOWHERE, mayWait: true };
     try {
       const plan = planRead(this.#segments, this.#scanner, request);
       const isThere = plan.ranges.every(({ file, length, position }) => position + length <= file.size());
@@ -314,6 +314,7 @@ export class ReadOnlyLog {
       from: this.#logStartOffset,
       upTo: this.logEndOffset,
       codecs: this.#options.codecs,
+      mayWait: true,
     });
   }
 

@@ -25,7 +25,7 @@ export interface ReadRequest {
   /** Usually `upTo` itself: the tail of the log is read more than the rest of it. */
   readonly known: KnownPosition;
   /** False: a PendingRead is thrown where the disk would have to be waited for. */
-  readonly mayWait?: boolean;
+  readonly mayWait: boolean;
   /** Set: the same goes for files that are not open yet, which the threads of this disk open. */
   readonly opener?: Disk | undefined;
 }
@@ -39,7 +39,7 @@ export function planRead(
   scanner: HeaderScanner,
   request: ReadRequest,
 ): ReadPlan {
-  return scanner.run(request.mayWait !== false, () => findRanges(segments, scanner, request));
+  return scanner.run(request.mayWait, () => findRanges(segments, scanner, request));
 }
 
 function findRanges(
@@ -78,7 +78,8 @@ function findRanges(
     const length = Math.min(end - start, left);
     if (length <= 0) break;
     const loaded = length <= SMALL_READ_BYTES_MAX ? scanner.loaded(segment.file, start, length) : null;
-    ranges.push({ file: segment.file, position: start, length, loaded });
+    const baseOffset = byteCount === 0 ? startOffset : segment.baseOffset;
+    ranges.push({ segment, file: segment.file, position: start, baseOffset, length, loaded });
     const isCut = start + length < end;
     endOffset = Math.min(upTo, isCut ? segment.offsetBeyond(start + length) : segment.readableEnd) as Offset;
     if (!isCut) scanner.bookmarks.put(segment, endOffset, end);

@@ -14,6 +14,10 @@ import {
   magicOf,
 } from "../../core/model/record_batch.ts";
 import { RecordsError, readRecords } from "../../core/model/records.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { KafkaError } from "../../core/model/errors.ts";
+import type { Disk } from "../../io/disk.ts";
+import { LOOKS_MAX, PendingRead } from "../segment/pending_read.ts";
 import type { HeaderScanner } from "../segment/header_scanner.ts";
 import type { ReadableSegment } from "../segment/segment.ts";
 import { positionOf } from "../segment/segment_lookup.ts";
@@ -44,21 +48,36 @@ export interface TimestampQuery {
   readonly from: Offset;
   readonly upTo: Offset;
   readonly codecs: Codecs;
+  /** As in ReadRequest. A lookup that may not wait is tried again when the disk has delivered. */
+  readonly mayWait: boolean;
+  readonly opener?: Disk | undefined;
 }
+
+type Found = TimestampHit | null | Promise<TimestampHit | null>;
 
 /**
  * The first record in [from, upTo) whose timestamp is at or after the one asked for. Headers are walked
  * from where the time index points; only the batch that may hold it is read. A promise only when that
- * batch is compressed.
+ * batch is compressed or cold.
  */
-export function findTimestamp(
-  query: TimestampQuery,
-): TimestampHit | null | Promise<TimestampHit | null> {
+export function findTimestamp(query: TimestampQuery): Found {
+  return whenLoaded(query, () => walkToTimestamp(query));
+}
+
+function whenLoaded(query: Pick<TimestampQuery, "mayWait" | "scanner">, walk: () => Found, looks = 0): Found {
+  const found = query.scanner.look(query.mayWait, walk);
+  if (!(found instanceof PendingRead)) return found;
+  if (looks === LOOKS_MAX) throw new KafkaError(ErrorCode.REQUEST_TIMED_OUT, "a lookup by time finds no page cached");
+  return found.loadOrFail().then(() => whenLoaded(query, walk, looks + 1));
+}
+
+function walkToTimestamp(query: TimestampQuery): Found {
   const { scanner, from } = query;
   for (const segment of query.segments()) {
     if (segment.baseOffset >= query.upTo) return null;
     if (segment.readableEnd <= from) continue;
     if (segment.largestTimestamp().timestamp < query.timestamp) continue;
+    if (query.opener !== undefined) segment.requireOpen?.(query.opener, true);
     const near = Math.max(segment.offsetBefore(query.timestamp), from) as Offset;
     if (positionOf(segment, near, scanner) < 0) continue;
     do {
@@ -81,10 +100,18 @@ export function findTimestamp(
  * The first of the records with the largest timestamp in [from, upTo). A promise when a batch that must
  * be looked into is compressed. `upTo` lies between batches, `from` may lie inside one.
  */
-export function findMaxTimestamp(
-  bounds: Omit<TimestampQuery, "timestamp">,
-): TimestampHit | null | Promise<TimestampHit | null> {
+export function findMaxTimestamp(bounds: Omit<TimestampQuery, "timestamp">): Found {
+  return whenLoaded(bounds, () => walkToMaxTimestamp(bounds));
+}
+
+function walkToMaxTimestamp(bounds: Omit<TimestampQuery, "timestamp">): Found {
   const { scanner, from, upTo } = bounds;
+  // The index knows it for a whole segment; at the bounds headers must be walked.
+  const isIndexed = (segment: ReadableSegment): boolean =>
+    segment.baseOffset >= from && segment.readableEnd <= upTo &&
+    segment.largestTimestamp().offset < segment.readableEnd;
+  const least = bounds.segments().filter(isIndexed)
+    .reduce((most, segment) => Math.max(most, segment.largestTimestamp().timestamp), -1);
   let timestamp = NO_TIMESTAMP;
   let batch: BatchBytes | null = null;
   /** The batch that the log start cuts in two: its header tells of more than what is left of it. */
@@ -92,10 +119,9 @@ export function findMaxTimestamp(
   for (const segment of bounds.segments()) {
     if (segment.readableEnd <= from || segment.baseOffset >= upTo) continue;
     const largest = segment.largestTimestamp();
-    if (largest.timestamp <= timestamp) continue;
-    // The index knows it for a whole segment; at the bounds headers must be walked.
-    const isWhole = segment.baseOffset >= from && segment.readableEnd <= upTo &&
-      largest.offset < segment.readableEnd;
+    if (largest.timestamp <= timestamp || largest.timestamp < least) continue;
+    if (bounds.opener !== undefined) segment.requireOpen?.(bounds.opener);
+    const isWhole = isIndexed(segment);
     const start = isWhole ? largest.offset : Math.max(segment.baseOffset, from) as Offset;
     const position = positionOf(segment, start, scanner);
     if (position < 0) continue;
@@ -138,9 +164,8 @@ interface BatchBytes {
 }
 
 function readBatch(segment: ReadableSegment, scanner: HeaderScanner): BatchBytes {
-  const bytes = new Uint8Array(scanner.sizeBytes);
-  const count = segment.file.read(bytes, 0, bytes.length, scanner.position);
-  assert(count === bytes.length, "log file shrank while read", segment.file.path);
+  const bytes = scanner.copyBatch();
+  assert(bytes.length === scanner.sizeBytes, "log file shrank while read", segment.file.path);
   return {
     bytes,
     attributes: scanner.attributes,

@@ -1,10 +1,14 @@
-import { RunScan, SCAN_PARTIAL } from "../../../native/scan.ts";
+import { RunScan, SCAN_FULL, SCAN_OK, SCAN_PARTIAL } from "../../../native/scan.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
+import type { Offset } from "../../core/model/offsets.ts";
+import { ATTRIBUTES_AT, BATCH_HEADER_BYTES, crcOf } from "../../core/model/record_batch.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { ByteSource } from "../../io/object_store.ts";
 import { scans } from "../../io/scans.ts";
 import { Turn } from "../../io/async/turn.ts";
+import type { Boundary } from "../segment/verified_bytes.ts";
+import { headerAt } from "./batch_header.ts";
 import { scanStored } from "./run_scan.ts";
 
 export interface VerifiedBatch {
@@ -25,35 +29,151 @@ export interface ExpectedBatches {
   accept(batch: VerifiedBatch): boolean;
 }
 
+/** A batch whose first bytes have been taken. */
+interface OpenBatch {
+  readonly batch: VerifiedBatch;
+  readonly end: number;
+  readonly storedCrc: number;
+  crc: number;
+}
+
 const STEP_BYTES = 512 * 1024;
 const TURN_MS = 0.5;
+/** A message of format 0 or 1 is verified in one piece. No producer could send a larger one. */
+const LEGACY_BYTES_MAX = 128 * 1024 * 1024;
 
 /** Shared because its rows are large. No caller uses them across an await. */
 let sharedScan: RunScan | null = null;
 
-/** Rejects with CORRUPT_MESSAGE unless `source` is whole batches with right checksums and rising offsets. */
-export async function verifyBatches(source: ByteSource, expected: ExpectedBatches, clock: Clock): Promise<void> {
-  const damaged = (at: number): KafkaError =>
-    new KafkaError(ErrorCode.CORRUPT_MESSAGE, `${expected.name} is damaged at byte ${at}`);
-  const turn = new Turn(clock, TURN_MS);
-  let [position, length, least] = [0, STEP_BYTES, expected.from];
-  let bytes: Uint8Array | undefined;
-  while (position < source.sizeBytes) {
-    if (turn.isOver) await turn.next();
-    const left = source.sizeBytes - position;
-    bytes = await source.read({ position, length: Math.min(length, left) }, bytes);
+/**
+ * BatchVerifier: checks the checksums and offsets of consecutive batches, which it is given in pieces. A corrupt length
+ * may claim a gigabyte, so no batch has to come whole.
+ *
+ * No checksum covers a base offset, and compaction leaves gaps. A batch behind a gap therefore counts only once the
+ * next one is in order.
+ */
+export class BatchVerifier {
+  /** The next piece starts here, and has at least `neededBytes`. */
+  position: number;
+  neededBytes = BATCH_HEADER_BYTES;
+  /** All batches before it are intact. */
+  readonly verified: { position: number; nextOffset: Offset };
+  /** The batch at `verified` is not. */
+  isDamaged = false;
+  readonly #end: Boundary;
+  readonly #accept: ExpectedBatches["accept"] | null;
+  /** Behind the last batch with a right checksum. */
+  #lastEnd: number;
+  #least: number;
+  #open: OpenBatch | null = null;
+
+  constructor(start: Boundary, end: Boundary, accept: ExpectedBatches["accept"] | null = null) {
+    this.position = this.#lastEnd = start.position;
+    this.#least = start.nextOffset;
+    this.verified = { position: start.position, nextOffset: start.nextOffset };
+    this.#end = end;
+    this.#accept = accept;
+  }
+
+  /** Where the batch ends that it is in the middle of. */
+  get openEnd(): number {
+    return this.#open?.end ?? this.position;
+  }
+
+  /** `piece` is shorter than `asked` if the file ends early. */
+  take(piece: Uint8Array, asked: number): void {
+    const start = this.position;
+    this.neededBytes = BATCH_HEADER_BYTES;
+    if (this.#open !== null) this.#continueOpen(this.#open, piece);
+    while (this.position < start + piece.length && !this.isDamaged) {
+      if (!this.#scan(piece.subarray(this.position - start))) break;
+    }
+    if (piece.length < asked && !this.isDamaged) this.#failChecksum();
+  }
+
+  /** False: it needs another piece. */
+  #scan(bytes: Uint8Array): boolean {
+    const start = this.position;
+    const isAll = start + bytes.length >= this.#end.position;
+    if (bytes.length < BATCH_HEADER_BYTES && !isAll) return false;
     const scan = (sharedScan ??= new RunScan());
     const result = scanStored(scans(), bytes, bytes.length, scan);
-    const isLarger = result === SCAN_PARTIAL && scan.neededBytes > length && scan.neededBytes <= left;
-    if (scan.count === 0 && !isLarger) throw damaged(position);
-    for (let row = 0; row < scan.count; row++) {
-      const batch = batchAt(scan, row, position);
-      const isInOrder = batch.baseOffset >= least && batch.lastOffset < expected.upTo;
-      if (!isInOrder || !expected.accept(batch)) throw damaged(batch.position);
-      least = batch.lastOffset + 1;
+    for (let row = 0; row < scan.count && !this.isDamaged; row++) {
+      this.#note(batchAt(scan, row, start), start + scan.position[row]! + scan.size[row]!);
     }
-    position += scan.stoppedAt;
-    length = scan.count === 0 ? scan.neededBytes : STEP_BYTES;
+    this.position += scan.stoppedAt;
+    if (result === SCAN_OK || result === SCAN_FULL || this.isDamaged) return true;
+    const isCut = result === SCAN_PARTIAL && !isAll && this.position + scan.neededBytes <= this.#end.position;
+    if (isCut) this.#beginOpen(bytes.subarray(scan.stoppedAt));
+    else this.#failChecksum();
+    return false;
+  }
+
+  #beginOpen(bytes: Uint8Array): void {
+    if (bytes.length < BATCH_HEADER_BYTES) return;
+    const header = headerAt(bytes, 0);
+    if (header === null || (header.isLegacy && header.sizeBytes > LEGACY_BYTES_MAX)) return this.#failChecksum();
+    if (header.isLegacy) {
+      this.neededBytes = header.sizeBytes;
+      return;
+    }
+    const batch = { ...header, position: this.position, leaderEpoch: header.epoch };
+    const crc = scans().crc32c(bytes, ATTRIBUTES_AT, bytes.length);
+    this.#open = { batch, end: this.position + header.sizeBytes, storedCrc: crcOf(bytes, 0), crc };
+    this.position += bytes.length;
+  }
+
+  #continueOpen(open: OpenBatch, piece: Uint8Array): void {
+    const length = Math.min(piece.length, open.end - this.position);
+    open.crc = scans().crc32c(piece, 0, length, open.crc);
+    this.position += length;
+    if (this.position < open.end) return;
+    this.#open = null;
+    if (open.crc === open.storedCrc) this.#note(open.batch, open.end);
+    else this.#failChecksum();
+  }
+
+  #note(batch: VerifiedBatch, end: number): void {
+    const { baseOffset, lastOffset } = batch;
+    this.isDamaged = baseOffset < this.#least || lastOffset < baseOffset;
+    if (this.isDamaged) return;
+    this.#confirm();
+    this.isDamaged = lastOffset >= this.#end.nextOffset || this.#accept?.(batch) === false;
+    if (this.isDamaged) return;
+    const isCertain = baseOffset === this.#least || end === this.#end.position;
+    this.#least = lastOffset + 1;
+    this.#lastEnd = end;
+    if (isCertain) this.#confirm();
+  }
+
+  #confirm(): void {
+    this.verified.position = this.#lastEnd;
+    this.verified.nextOffset = this.#least as Offset;
+  }
+
+  #failChecksum(): void {
+    this.#confirm();
+    this.isDamaged = true;
+  }
+}
+
+/** Rejects with CORRUPT_MESSAGE unless `source` is whole batches with right checksums and rising offsets. */
+export async function verifyBatches(source: ByteSource, expected: ExpectedBatches, clock: Clock): Promise<void> {
+  const { sizeBytes } = source;
+  const start = { position: 0, nextOffset: expected.from as Offset };
+  const end = { position: sizeBytes, nextOffset: expected.upTo as Offset };
+  const verifier = new BatchVerifier(start, end, (batch) => expected.accept(batch));
+  const turn = new Turn(clock, TURN_MS);
+  let bytes: Uint8Array | undefined;
+  while (verifier.verified.position < sizeBytes) {
+    if (turn.isOver) await turn.next();
+    const { neededBytes, position } = verifier;
+    const length = Math.min(Math.max(STEP_BYTES, neededBytes), sizeBytes - position);
+    bytes = await source.read({ position, length }, bytes);
+    verifier.take(bytes, length);
+    if (!verifier.isDamaged) continue;
+    const text = `${expected.name} is damaged at byte ${verifier.verified.position}`;
+    throw new KafkaError(ErrorCode.CORRUPT_MESSAGE, text);
   }
 }
 

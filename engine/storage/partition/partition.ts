@@ -11,7 +11,8 @@ import type { EpochEnd } from "../log/epoch_history.ts";
 import type { Log } from "../log/log.ts";
 import { totalBytes } from "../segment/pieces.ts";
 import { isOutOfRange } from "../segment/read_plan.ts";
-import type { FileRange } from "../segment/read_plan.ts";
+import { NO_RANGES } from "../read/log_source.ts";
+import type { AbortedProducer, Isolation, RecordsPlan } from "../read/log_source.ts";
 import type { ProducerBatch, ProducerRefusal } from "../producers/producer_state.ts";
 import type { TimestampHit } from "../log/timestamp_lookup.ts";
 import type { VerificationGuard } from "../segment/verification.ts";
@@ -35,9 +36,6 @@ const REGISTRY_WRITES_ONLY: BatchRefusal = {
   errorCode: ErrorCode.INVALID_RECORD,
   message: `Only the built-in schema registry writes to this topic. ${RELEASE_ADVICE}`,
 };
-
-/** What readers see: "written" is for followers, who need what is not committed yet. */
-export type Isolation = "uncommitted" | "committed" | "written";
 
 export interface ReplicaWatch extends BrokerWatch {
   appended(bytes: number): void;
@@ -68,22 +66,10 @@ export interface LeadingOptions extends ReplicaState {
 }
 
 /** What one partition contributes to a fetch answer. */
-export interface FetchPlan {
-  readonly errorCode: ErrorCode;
-  readonly ranges: readonly FileRange[];
-  readonly byteCount: number;
+export interface FetchPlan extends RecordsPlan {
   readonly highWatermark: Offset;
   readonly lastStableOffset: Offset;
   readonly logStartOffset: Offset;
-  /** Null unless isolation is "committed". */
-  readonly abortedTransactions: readonly AbortedProducer[] | null;
-  /** The records are not here yet, so the plan is empty. */
-  readonly pending?: PendingRead;
-}
-
-export interface AbortedProducer {
-  readonly producerId: number;
-  readonly firstOffset: Offset;
 }
 
 export interface PartitionWaiter {
@@ -110,7 +96,6 @@ type Role =
 
 const ALONE: Role = { kind: "alone" };
 const FOLLOWING: Role = { kind: "following" };
-const NO_RANGES: readonly FileRange[] = [];
 
 /**
  * Partition: a log, who leads it, and who waits for it.
@@ -609,29 +594,8 @@ export class Partition {
     return this.append(prepared.records, "client", guard, prepared.scanned);
   }
 
-  /**
-   * `maxBytes` 0 or more; with `minOneBatch` the first batch comes whole even when larger. Throws DiskFault.
-   * Unless it `mayWait` for the disk, a page cache miss makes the plan pending.
-   */
-  planRead(
-    from: Offset,
-    maxBytes: number,
-    isolation: Isolation,
-    minOneBatch: boolean,
-    mayWait = true,
-  ): FetchPlan {
-    if (!this.isLed) return this.#refusedPlan(ErrorCode.NOT_LEADER_OR_FOLLOWER);
-    return this.planReplicaRead(from, maxBytes, isolation, minOneBatch, mayWait);
-  }
-
-  /** The same for who also reads from a follower: up to what that knows to be committed (KIP-392). */
-  planReplicaRead(
-    from: Offset,
-    maxBytes: number,
-    isolation: Isolation,
-    minOneBatch: boolean,
-    mayWait = true,
-  ): FetchPlan {
+  /** For a LogCursor. A follower gives what it knows to be committed (KIP-392). Throws DiskFault. */
+  planRead(from: Offset, maxBytes: number, isolation: Isolation, minOneBatch: boolean): FetchPlan {
     if (this.isGone) return this.#refusedPlan(ErrorCode.NOT_LEADER_OR_FOLLOWER);
     const { highWatermark, lastStableOffset, log } = this;
     const upTo = this.#bound(isolation);
@@ -641,7 +605,8 @@ export class Partition {
         const isCommitted = isolation === "committed";
         return this.#planRemote({ from, upTo, maxBytes, minOneBatch, isCommitted });
       }
-      const plan = log.planRead(from, upTo, maxBytes, minOneBatch, mayWait);
+      const plan = log.planRead(from, upTo, maxBytes, minOneBatch);
+      if (plan instanceof PendingRead) return { ...this.#emptyPlan(isolation === "committed"), pending: plan };
       if (isOutOfRange(plan)) return this.#refusedPlan(ErrorCode.OFFSET_OUT_OF_RANGE);
       return {
         errorCode: ErrorCode.NONE,
@@ -655,14 +620,22 @@ export class Partition {
           : null,
       };
     } catch (error) {
-      if (error instanceof PendingRead) return { ...this.#emptyPlan(isolation === "committed"), pending: error };
       if (!(error instanceof KafkaError)) throw error;
       if (error.errorCode !== ErrorCode.CORRUPT_MESSAGE) return this.#refusedPlan(error.errorCode);
       log.damage.suspect(from);
-      // Another replica will repair this one, and consumers retry after a storage error.
-      const mayRetry = this.#sharedHighWatermark !== null && isolation !== "written";
-      return this.#refusedPlan(mayRetry ? ErrorCode.KAFKA_STORAGE_ERROR : error.errorCode);
+      return this.#refusedPlan(this.#damageCode(isolation));
     }
+  }
+
+  reportDamage(offset: Offset, isolation: Isolation): ErrorCode {
+    if (offset >= this.#log.localStartOffset) this.#log.damage.suspect(offset, true);
+    return this.#damageCode(isolation);
+  }
+
+  /** Another replica will repair this one, and consumers retry after a storage error. */
+  #damageCode(isolation: Isolation): ErrorCode {
+    const mayRetry = this.#sharedHighWatermark !== null && isolation !== "written";
+    return mayRetry ? ErrorCode.KAFKA_STORAGE_ERROR : ErrorCode.CORRUPT_MESSAGE;
   }
 
   #emptyPlan(isCommitted: boolean): FetchPlan {

@@ -1,4 +1,5 @@
 import type { SegmentFile } from "../segment/segment_file.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
 import { DiskFault, KafkaError } from "../../core/model/errors.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { CONTROL_BIT, TRANSACTIONAL_BIT, attributesOf, producerIdOf } from "../../core/model/record_batch.ts";
@@ -9,7 +10,8 @@ import type { CleaningPace } from "../cleaner/clean_pace.ts";
 import { endTransactionMarker } from "../segment/control_record.ts";
 import type { Log } from "../log/log.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
-import { isOutOfRange } from "../segment/read_plan.ts";
+import { LogCursor } from "../read/log_cursor.ts";
+import { localSource } from "../read/log_source.ts";
 import type { SealedSegment } from "../segment/sealed_segment.ts";
 import type { AbortedTransaction } from "../segment/txn_index.ts";
 import { NoGoodCopy, copyBatches } from "./copy_stream.ts";
@@ -140,16 +142,12 @@ function guard({ log, pace }: RecopyTask, segment: SealedSegment): void {
 /** The log itself leaves out the ranges that are known to be damaged. */
 async function ownCopy(log: Log, offset: Offset, maxBytes: number): Promise<Copy> {
   try {
-    const plan = log.isOpen ? log.planRead(offset, log.logEndOffset, maxBytes, true) : null;
-    const range = plan === null || isOutOfRange(plan) ? undefined : plan.ranges[0];
-    if (range === undefined) return "unavailable";
-    const { file, length, position } = range;
-    await file.warm(position, length);
-    const bytes = new Uint8Array(length);
-    return bytes.subarray(0, file.read(bytes, 0, length, position));
+    const stored = await new LogCursor(localSource(log), offset, "written", "replica").copy({ maxBytes });
+    return stored?.bytes ?? "unavailable";
   } catch (error) {
     if (!(error instanceof KafkaError)) throw error;
-    return "damaged";
+    const isDamage = error.errorCode === ErrorCode.CORRUPT_MESSAGE || error.errorCode === ErrorCode.KAFKA_STORAGE_ERROR;
+    return isDamage ? "damaged" : "unavailable";
   }
 }
 

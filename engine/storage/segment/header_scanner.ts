@@ -46,6 +46,7 @@ export class HeaderScanner {
   #file: FileReader | null = null;
   #chunkStart = 0;
   #chunkEnd = 0;
+  #start = 0;
   #end = 0;
   /** Index into the chunk of the current header. */
   #at = 0;
@@ -92,6 +93,7 @@ export class HeaderScanner {
     this.#file = file;
     this.#chunkStart = 0;
     this.#chunkEnd = 0;
+    this.#start = position;
     this.#end = end;
     this.#nextPosition = position;
     this.ended = "end";
@@ -153,6 +155,21 @@ export class HeaderScanner {
     const start = position - this.#chunkStart;
     const fill = this.#fills;
     return { take: () => (this.#fills === fill ? this.#chunk.subarray(start, start + length) : null) };
+  }
+
+  /** The whole current batch, or what the file has of it. */
+  copyBatch(): Uint8Array {
+    const bytes = new Uint8Array(this.sizeBytes);
+    return bytes.subarray(0, this.#read(bytes, bytes.length, this.#position, bytes.length));
+  }
+
+  /** The current header stands at `at` of `bytes`. */
+  get bytes(): Uint8Array {
+    return this.#chunk;
+  }
+
+  get at(): number {
+    return this.#at;
   }
 
   /** Start of the current batch in the file. */
@@ -221,20 +238,23 @@ export class HeaderScanner {
 
   /** False: fewer than `needed` bytes are there. */
   #fill(position: number, needed: number): boolean {
-    assert(this.#file !== null, "header walk without a file");
     const length = Math.min(this.#chunkBytes, this.#end - position);
     this.#fills++;
-    const count = this.#read(this.#file, length, position);
+    const count = this.#read(this.#chunk, length, position, batch.BATCH_HEADER_BYTES);
     this.#chunkStart = position;
     this.#chunkEnd = position + count;
     return count >= needed;
   }
 
-  #read(file: FileReader, length: number, position: number): number {
-    if (this.#mayWait) return file.read(this.#chunk, 0, length, position);
-    const count = file.readCached(this.#chunk, 0, length, position);
-    // What comes short of a header goes on in a page that is missing, or the file ends here.
-    if (count < Math.min(length, batch.BATCH_HEADER_BYTES)) throw PendingRead.onPage(file, position);
-    return count;
+  #read(target: Uint8Array, length: number, position: number, needed: number): number {
+    const file = this.#file;
+    assert(file !== null, "header walk without a file");
+    if (this.#mayWait) return file.read(target, 0, length, position);
+    const count = file.readCached(target, 0, length, position);
+    if (count >= Math.min(length, needed)) return count;
+    // What comes short goes on in a page that is missing, or the file ends here.
+    if (count >= 0 && file.readCached(target, count, 1, position + count) === 0) return count;
+    // A walk that has come far is likely to go as far again, and starts over after each wait.
+    throw PendingRead.onPage(file, position, Math.max(needed, position - this.#start));
   }
 }

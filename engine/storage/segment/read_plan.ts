@@ -1,10 +1,14 @@
 import type { Offset } from "../../core/model/offsets.ts";
+import type { ReadableSegment } from "./segment.ts";
 import type { SegmentFile } from "./segment_file.ts";
 
 /** Bytes [position, position + length) of a segment file: what sendfile or a read is told. */
 export interface FileRange {
+  readonly segment: ReadableSegment;
   readonly file: SegmentFile;
+  /** A batch starts there, and has no offset below `baseOffset`. */
   readonly position: number;
+  readonly baseOffset: Offset;
   readonly length: number;
   /** The same bytes, if they were read when the range was looked for. */
   readonly loaded?: LoadedBytes | null;

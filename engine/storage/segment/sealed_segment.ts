@@ -69,6 +69,7 @@ export class SealedSegment implements ReadableSegment {
   #firstTimestamp: TimestampMs | null = null;
   #offsetIndexBytes: number | null = null;
   #timeIndexBytes: number | null = null;
+  #hasReadTimes = false;
 
   constructor(options: SealedSegmentOptions) {
     assert(options.nextOffset >= options.files.baseOffset, "segment ends before it starts");
@@ -81,14 +82,19 @@ export class SealedSegment implements ReadableSegment {
     if (options.known === undefined) return;
     this.#offsetIndexBytes = options.known.offsetIndexBytes;
     this.#timeIndexBytes = options.known.timeIndexBytes;
+    this.#hasReadTimes = true;
     this.#largest = options.known.largest;
     this.#firstTimestamp = options.known.firstTimestamp;
     this.#txnBytes = options.known.aborted;
   }
 
-  requireOpen(disk: Disk): void {
-    if (this.#offsetIndexBytes !== null) return;
-    throw PendingRead.onDisk(async () => step.runSoon(this.open(disk)));
+  requireOpen(disk: Disk, byTime = false): void {
+    if (this.#offsetIndexBytes === null) throw PendingRead.onDisk(async () => step.runSoon(this.open(disk)));
+    if (!byTime || this.#hasReadTimes) return;
+    throw PendingRead.onDisk(async () => {
+      await this.files.timeIndex.warm(0, this.timeIndexBytes);
+      this.#hasReadTimes = true;
+    });
   }
 
   /** After this, lookups and the sizes of its indexes need no file opened. */

@@ -16,8 +16,8 @@ export interface ReadableSegment {
   /** Bytes of the log file that hold batches and are written. */
   readonly readableBytes: number;
   readonly file: SegmentFile;
-  /** Throws PendingRead if a lookup would have to open its files first. */
-  requireOpen?(disk: DiskLookup): void;
+  /** Throws PendingRead if a lookup would have to open its files first. `byTime`: its time index too. */
+  requireOpen?(disk: DiskLookup, byTime?: boolean): void;
   /** Where a walk that looks for `offset` may start: a batch boundary at or before it. */
   positionBefore(offset: Offset): number;
   /** Where the batch with `offset` starts, among large ones; may be wrong. -1: the index cannot tell. */

@@ -1,4 +1,12 @@
 import type { DirectReader, DiskFile, FileReader, Soon } from "../../io/disk.ts";
+import { VerifiedBytes } from "./verified_bytes.ts";
+
+/** The largest page of any platform. A read brings in whole pages. */
+const PAGE_BYTES_MAX = 64 * 1024;
+/** How far the kernel may read beyond a read: two windows of the largest readahead that is in common use. */
+const READAHEAD_REACH_BYTES = 16 * 1024 * 1024;
+/** The kernel evicts only whole folios, which may be this large. */
+const FOLIO_BYTES_MAX = 2 * 1024 * 1024;
 
 /** Bytes [from, to) of a file that are only in memory so far. It is empty once the file has them. */
 export interface FileTail {
@@ -15,6 +23,11 @@ export interface FileTail {
  * whatever needs them in the file writes them out first.
  */
 export interface SegmentFile extends FileReader {
+  readonly verified: VerifiedBytes;
+  /** Joins the running load with this key, if any, so that readers of the same bytes do not queue on a slow disk. */
+  once<Result>(key: string, load: () => Promise<Result>): Promise<Result>;
+  /** The batch at `position` is bad. Its pages up to `end` are evicted, because the disk's copy may be good. */
+  noteDamage(position: number, end: number): void;
   /** How many of these bytes the file has, for sendfile. If none, `viewAt` has them. */
   storedLength(position: number, length: number): number;
   /** See FileTail. */
@@ -29,6 +42,8 @@ export interface SegmentFile extends FileReader {
 export class TailedFile implements SegmentFile {
   readonly #file: DiskFile;
   #tail: FileTail | null = null;
+  #verified: VerifiedBytes | null = null;
+  #loads: Map<string, Promise<unknown>> | null = null;
 
   constructor(file: DiskFile) {
     this.#file = file;
@@ -40,6 +55,31 @@ export class TailedFile implements SegmentFile {
 
   get isClosed(): boolean {
     return this.#file.isClosed;
+  }
+
+  get verified(): VerifiedBytes {
+    return (this.#verified ??= new VerifiedBytes());
+  }
+
+  once<Result>(key: string, load: () => Promise<Result>): Promise<Result> {
+    const loads = (this.#loads ??= new Map());
+    return loads.getOrInsertComputed(key, () => load().finally(() => loads.delete(key))) as Promise<Result>;
+  }
+
+  noteDamage(position: number, end: number): void {
+    this.verified.damagedAt = position;
+    if (!this.isClosed) this.#file.evict(position - (position % FOLIO_BYTES_MAX), end + FOLIO_BYTES_MAX);
+  }
+
+  /** Before a read that may go to the disk. Verified pages in its reach stay verified only if they are there now. */
+  #mayLoad(position: number, length: number): void {
+    const end = position + length + READAHEAD_REACH_BYTES;
+    this.#verified?.forget(position - PAGE_BYTES_MAX, end, (from, count) => this.#isResident(from, count));
+  }
+
+  /** After a miss, which may have started the kernel's readahead already. */
+  #missed(position: number, length: number): void {
+    this.#verified?.forget(position, position + length + READAHEAD_REACH_BYTES);
   }
 
   get tail(): FileTail | null {
@@ -70,17 +110,43 @@ export class TailedFile implements SegmentFile {
   }
 
   read(target: Uint8Array, targetAt: number, length: number, position: number): number {
-    if (this.tail === null) return this.#file.read(target, targetAt, length, position);
+    // Only a read that does not wait tells of a miss.
+    const cached = this.#verified === null ? 0 : Math.max(0, this.readCached(target, targetAt, length, position));
+    if (cached === length) return length;
     const stored = this.storedLength(position, length);
-    const count = stored > 0 ? this.#file.read(target, targetAt, stored, position) : 0;
-    return count < stored ? count : count + this.#readTail(target, targetAt + count, length - count, position + count);
+    const count =
+      stored > cached
+        ? cached + this.#file.read(target, targetAt + cached, stored - cached, position + cached)
+        : cached;
+    return this.#withTail(target, targetAt, length, position, count);
   }
 
   readCached(target: Uint8Array, targetAt: number, length: number, position: number): number {
-    if (this.tail === null) return this.#file.readCached(target, targetAt, length, position);
+    if (this.#verified?.covers(position, position + length) === false) this.#mayLoad(position, length);
     const stored = this.storedLength(position, length);
     const count = stored > 0 ? this.#file.readCached(target, targetAt, stored, position) : 0;
-    return count < stored ? count : count + this.#readTail(target, targetAt + count, length - count, position + count);
+    if (count < stored) this.#missed(count < 0 ? position - (position % PAGE_BYTES_MAX) : position + count, length);
+    return this.#withTail(target, targetAt, length, position, count);
+  }
+
+  async readLater(position: number, length: number, use: (bytes: Uint8Array) => void): Promise<void> {
+    const stored = this.storedLength(position, length);
+    this.#mayLoad(position, length);
+    if (stored === length) return this.#file.readLater(position, length, use);
+    // The tail is copied first, because it may be written out meanwhile.
+    const bytes = new Uint8Array(length);
+    const count = stored + this.#readTail(bytes, stored, length - stored, position + stored);
+    if (stored === 0) return use(bytes.subarray(0, count));
+    return this.#file.readLater(position, stored, (piece) => {
+      bytes.set(piece);
+      use(bytes.subarray(0, piece.length < stored ? piece.length : count));
+    });
+  }
+
+  /** Completes a read that has got `count` bytes so far, if the tail goes on there. */
+  #withTail(target: Uint8Array, targetAt: number, length: number, position: number, count: number): number {
+    if (this.tail === null || count < this.storedLength(position, length)) return count;
+    return count + this.#readTail(target, targetAt + count, length - count, position + count);
   }
 
   #readTail(target: Uint8Array, targetAt: number, length: number, position: number): number {
@@ -95,12 +161,21 @@ export class TailedFile implements SegmentFile {
   }
 
   isResident(position: number, length: number): boolean {
+    if (this.#isResident(position, length)) return true;
+    this.#missed(position - (position % PAGE_BYTES_MAX), length);
+    return false;
+  }
+
+  #isResident(position: number, length: number): boolean {
     const stored = this.storedLength(position, length);
     return (stored === 0 && length > 0) || this.#file.isResident(position, stored);
   }
 
   warm(position: number, length: number, isExact?: boolean): Promise<void> {
-    return this.#file.warm(position, length, isExact);
+    return this.once(`warm ${position} ${length}`, async () => {
+      this.#mayLoad(position, length);
+      await this.#file.warm(position, length, isExact);
+    });
   }
 
   borrow(): number {
@@ -118,6 +193,7 @@ export class TailedFile implements SegmentFile {
 
   patch(bytes: Uint8Array, position: number): Promise<void> {
     this.#file.write([bytes], position);
+    this.verified.damagedAt = -1;
     return this.#file.sync();
   }
 }

@@ -1,4 +1,5 @@
 import { readInt16, readInt64, writeInt16, writeInt64 } from "../../core/base/int64.ts";
+import { partitionPoint } from "../../core/base/partition_point.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 
 /** A transaction that was aborted: what a read_committed consumer must skip. */
@@ -70,9 +71,11 @@ export function collectAborted(
   upTo: Offset,
   found: AbortedTransaction[],
 ): boolean {
-  for (let at = 0; at + TXN_ENTRY_BYTES <= bytes.length; at += TXN_ENTRY_BYTES) {
-    const entry = decodeTxnEntry(bytes, at);
-    if (entry.lastOffset >= from && entry.firstOffset < upTo) found.push(entry);
+  const count = Math.floor(bytes.length / TXN_ENTRY_BYTES);
+  const first = partitionPoint(count, (index) => readInt64(bytes, index * TXN_ENTRY_BYTES + LAST_OFFSET_AT) < from);
+  for (let index = first; index < count; index++) {
+    const entry = decodeTxnEntry(bytes, index * TXN_ENTRY_BYTES);
+    if (entry.firstOffset < upTo) found.push(entry);
     if (entry.lastStableOffset >= upTo) return true;
   }
   return false;

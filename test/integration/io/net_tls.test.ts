@@ -16,7 +16,7 @@ import { connect } from "node:tls";
 import type { ConnectionOptions } from "node:tls";
 import { loadNative } from "../../../native/native.ts";
 import { Sender } from "../../../engine/server/net/sender.ts";
-import { TailedFile } from "../../../engine/storage/segment/segment_file.ts";
+import { CACHED_RANGES, rangeIn } from "../../support/cached_ranges.ts";
 import { DescriptorPool } from "../../../engine/io/system/disk_descriptors.ts";
 import { NodeDisk } from "../../../engine/io/system/disk_node.ts";
 import { SYSTEM_BUFFERS } from "../../../engine/io/net.ts";
@@ -128,7 +128,7 @@ describe.each(WAYS)("%s", (title, mode, build) => {
       [1_000_000, 7_000_000],
     ] as const;
     const port = listen((socket) => {
-      const sender = new Sender(socket, {
+      const sender = new Sender(socket, CACHED_RANGES, {
         onIdle: () => socket.end(),
         onBroken: (error) => {
           throw error;
@@ -139,7 +139,7 @@ describe.each(WAYS)("%s", (title, mode, build) => {
         onData() {
           for (const [position, length] of ranges) {
             sender.add(bytes.subarray(0, 1000));
-            sender.addFile({ file: new TailedFile(file), position, length });
+            sender.addFile(rangeIn(file, position, length));
           }
           sender.send();
         },

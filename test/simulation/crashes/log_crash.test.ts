@@ -124,7 +124,7 @@ async function verify(opened: OpenedLog, model: Model, enoughOffsets: number): P
   });
   expect(stored.at(-1)?.lastOffset ?? log.logStartOffset - 1).toBe(log.logEndOffset - 1);
   for (const each of stored) {
-    const plan = log.planRead(each.baseOffset as never, log.stableOffset, 1, true);
+    const plan = log.planBlockingRead(each.baseOffset as never, log.stableOffset, 1, true);
     expect("startOffset" in plan && plan.startOffset).toBe(each.baseOffset as never);
   }
   const markers = stored.filter(({ bytes }) => (batch.attributesOf(bytes, 0) & batch.CONTROL_BIT) !== 0);

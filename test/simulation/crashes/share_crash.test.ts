@@ -60,7 +60,7 @@ function take(from: SharePartition, recordsMax: number): number[] {
   const taking = { memberId: "m", recordsMax, batchSize: 100, isStrict: true, maxBytes: 1 << 20 };
   const offsets: number[] = [];
   for (let left = recordsMax; left > 0;) {
-    const outcome = from.take({ ...taking, recordsMax: left }, false);
+    const outcome = from.take({ ...taking, recordsMax: left });
     if (outcome.kind !== "taken") return offsets;
     left -= outcome.taken.count;
     for (const { first, last } of outcome.taken.acquired) {

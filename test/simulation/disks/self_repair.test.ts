@@ -59,7 +59,7 @@ test("a damaged leader refuses the range and gives up leadership until it can re
     harness
       .node(1)
       .store!.partitions.find("t", 0)!
-      .planReplicaRead(offset as Offset, 1 << 20, "uncommitted", true).errorCode;
+      .planRead(offset as Offset, 1 << 20, "uncommitted", true).errorCode;
   expect([1, 2, 3].map(read)).toEqual([ErrorCode.NONE, ErrorCode.KAFKA_STORAGE_ERROR, ErrorCode.NONE]);
   network.mendAll();
   untilWhole(harness, [1]);

@@ -17,7 +17,7 @@ import { endOfTick } from "../../../engine/io/async/turn.ts";
 import { openAlone } from "../../../engine/cluster/store/store_opening.ts";
 import type { TestTopics } from "../../../engine/embed/testing/api.ts";
 import { wantedTopics } from "../../../engine/embed/testing/literals.ts";
-import { recordsIn } from "../../../engine/embed/testing/read_records.ts";
+import { committedNow } from "./committed_now.ts";
 import { loadNative } from "../../../native/native.ts";
 import { batchOf } from "../broker/harness.ts";
 
@@ -73,9 +73,7 @@ export async function startNode(dirs: string | string[], topics: TestTopics = {}
   const records = (topic: string) =>
     store.image
       .topic(topic)!
-      .partitions.flatMap((_, index) => [
-        ...recordsIn(partition(topic, index), machine.codecs, { isolation: "committed", encoding: "utf8" }),
-      ]);
+      .partitions.flatMap((_, index) => [...committedNow(partition(topic, index), machine.codecs)]);
   const { port } = broker.addresses[0]!;
   return {
     store,

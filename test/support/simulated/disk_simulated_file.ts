@@ -228,6 +228,17 @@ export class SimulatedFile implements DiskFile {
     }
   }
 
+  async readLater(position: number, length: number, use: (bytes: Uint8Array) => void): Promise<void> {
+    this.#checkOpen("read");
+    const inode = this.#pin();
+    try {
+      await this.warm(position, length);
+      use(inode.bytes(position, position + length));
+    } finally {
+      this.#unpin();
+    }
+  }
+
   get isClosed(): boolean {
     return this.#isClosed;
   }

@@ -4,7 +4,7 @@ import { LogReader } from "../../../engine/embed/log_reader.ts";
 import type { LeaderEpoch } from "../../../engine/core/model/offsets.ts";
 import { Partition } from "../../../engine/storage/partition/partition.ts";
 import { clean } from "../../support/clean_harness.ts";
-import { appended, codecs, crc32c, makeBatch, openLog } from "../../support/log_harness.ts";
+import { appended, codecs, makeBatch, openLog } from "../../support/log_harness.ts";
 
 const utf8 = new TextEncoder();
 
@@ -21,7 +21,7 @@ function compacted() {
   const source = new Partition(log, 0 as LeaderEpoch);
   const closed = new AbortController().signal;
   const copy = (bytes: Uint8Array, start: number, end: number): Uint8Array => bytes.slice(start, end);
-  const reader = new LogReader({ source, clock, codecs, crc32c, copy, closed, requireOpen: () => {} });
+  const reader = new LogReader({ source, clock, codecs, copy, closed, requireOpen: () => {} });
   return { ...opened, put, reader, compact: () => clean(log, environment) };
 }
 
@@ -59,14 +59,17 @@ test("goes on in the new file when one is replaced that it was waiting for", asy
   // The disk takes its time for the first range, and a cleaning ends meanwhile.
   let isCold = true;
   const CACHED_BYTES = 64; // a header, and none of the records
-  file.readCached = (target, at, length, position) => file.read(target, at, Math.min(length, CACHED_BYTES), position);
-  file.isResident = () => !isCold;
-  file.warm = async () => {
+  const [readCached, readLater] = [file.readCached.bind(file), file.readLater.bind(file)];
+  file.readCached = (target, at, length, position) =>
+    readCached(target, at, isCold ? Math.min(length, CACHED_BYTES) : length, position);
+  file.readLater = async (position, length, use) => {
     isCold = false;
     await opened.compact();
     opened.clock.advance(1);
+    return readLater(position, length, use);
   };
   const offsets = await readAll(opened);
+  expect(isCold).toBe(false);
   expect(offsets.slice(0, 15)).toEqual(Array.from({ length: 15 }, (_, index) => 15 + index));
   expect(offsets.at(-1)).toBe(59);
 });

@@ -8,6 +8,7 @@ import { EpochHistory } from "../../../storage/log/epoch_history.ts";
 import type { EpochEnd } from "../../../storage/log/epoch_history.ts";
 import type { Log } from "../../../storage/log/log.ts";
 import type { LogEnvironment } from "../../../storage/segment/log_environment.ts";
+import { copyBlocking } from "../../../storage/read/copy_ranges.ts";
 import { isOutOfRange } from "../../../storage/segment/read_plan.ts";
 import { removeSegments, truncateFiles } from "../../../storage/log/truncate_files.ts";
 import { listLogFiles } from "../snapshots/find_snapshot.ts";
@@ -211,13 +212,10 @@ export class RaftLog {
   read(from: Offset, maxBytes: number): Uint8Array {
     // An I/O thread may still be writing the newest ones, and followers should not wait for that.
     if (from >= this.appliedOffset) return this.#readUncommitted(from, maxBytes);
-    const plan = this.#log.planRead(from, this.#log.writtenOffset, maxBytes, true);
+    const plan = this.#log.planBlockingRead(from, this.#log.writtenOffset, maxBytes, true);
     assert(!isOutOfRange(plan), "a read outside of the metadata log", from);
     // The bytes are copied, because uncommitted records may be truncated while they are being sent.
-    const bytes = new Uint8Array(plan.byteCount);
-    let at = 0;
-    for (const { file, length, position } of plan.ranges) at += file.read(bytes, at, length, position);
-    return bytes.subarray(0, at);
+    return copyBlocking(plan);
   }
 
   /** At most `maxBytes` of a snapshot file from `position` on, and its size; null: there is none. */

@@ -5,10 +5,10 @@ import { REMOTE_METADATA_TOPIC } from "../../../core/model/topic_name.ts";
 import { fetchRequest, fetchResponse } from "../../../core/wire/api/01_fetch.ts";
 import { listOffsetsRequest, listOffsetsResponse } from "../../../core/wire/api/02_list_offsets.ts";
 import type { Partition } from "../../../storage/partition/partition.ts";
+import { LogCursor } from "../../../storage/read/log_cursor.ts";
 import type { TopicImage } from "../../metadata/image.ts";
 import { appendHere, appendThere, partitionError } from "../../replication/leader_append.ts";
 import type { OtherBrokers } from "../../replication/leader_append.ts";
-import { fileSource } from "../transfer/file_source.ts";
 import type { TierContext } from "../tier_context.ts";
 
 /** One partition of `__remote_log_metadata`, at its current leader. Promises reject with KafkaError. */
@@ -50,9 +50,8 @@ function ofThisBroker({ clock }: TierContext, partition: Partition): MetadataLog
       return highWatermark;
     },
     async read(from) {
-      const { errorCode, ranges } = partition.planRead(from, READ_BYTES, "uncommitted", true);
-      if (errorCode !== ErrorCode.NONE) throw failure(index, errorCode);
-      return Buffer.concat(await Promise.all(ranges.map((range) => fileSource(range.file, 0, clock).read(range))));
+      const stored = await new LogCursor(partition, from, "uncommitted", "leader").copy({ maxBytes: READ_BYTES });
+      return stored?.bytes ?? new Uint8Array(0);
     },
     // A nearly full disk rejects client appends, but this one must pass, because uploads free the disk.
     append: (batch) => appendHere(clock, partition, () => partition.append([batch], "coordinator")),

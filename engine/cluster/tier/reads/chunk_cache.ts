@@ -154,6 +154,8 @@ export class ChunkCache {
     };
     try {
       const chunk = new CachedChunk(file, sizeBytes, await folder.unlessStalled(() => (writing = write())));
+      chunk.file.verified.advanceTo(this.#context.clock.monotonicMs());
+      chunk.file.verified.add(0, sizeBytes, chunk.readableEnd);
       if (folder === this.#folder) return this.#add({ chunk, keys, usedAtMs: this.#context.clock.monotonicMs() });
     } catch (error) {
       const isLost = this.#noteFailure(folder, error);

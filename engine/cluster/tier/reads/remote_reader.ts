@@ -107,6 +107,7 @@ export class RemoteReader implements RemotePart {
       const plan = planRead(chunks, this.#context.host.environment.scanner, request);
       for (const { file, length, position } of plan.ranges) {
         const chunk = chunks.find((each) => each.file === file)!;
+        if (file.verified.damagedAt >= 0) return this.#downloadAgain(chunk);
         this.#downloads.cache.noteRead(chunk, position + length === chunk.readableBytes);
       }
       const isFiltered = read.isCommitted && plan.byteCount > 0;
@@ -114,9 +115,16 @@ export class RemoteReader implements RemotePart {
     }
   }
 
+  /** The copy in the cache has rotted since its download was verified. */
+  #downloadAgain({ file }: CachedChunk): never {
+    this.#downloads.cache.noteUnreadable(file.path);
+    throw PendingRead.onDownload(Promise.resolve());
+  }
+
   #planLocal({ from, isCommitted, maxBytes, minOneBatch, upTo }: RemoteRead): RemotePlan {
     const { log } = this.#replica;
-    const plan = log.planRead(from, upTo, maxBytes, minOneBatch, false);
+    const plan = log.planRead(from, upTo, maxBytes, minOneBatch);
+    if (plan instanceof PendingRead) throw plan;
     if (isOutOfRange(plan)) return { ranges: [], byteCount: 0, aborted: [] };
     return { ...plan, aborted: isCommitted ? log.abortedTransactions(plan.startOffset, plan.endOffset) : [] };
   }
@@ -256,9 +264,7 @@ export class RemoteReader implements RemotePart {
     const { cache } = this.#downloads;
     cache.noteRead(chunk, false);
     try {
-      // The search reads on the event loop.
-      if (!chunk.file.isResident(0, chunk.readableBytes)) await chunk.file.warm(0, chunk.readableBytes);
-      return await findTimestamp({ ...bounds, segments: () => [chunk], scanner, codecs });
+      return await findTimestamp({ ...bounds, segments: () => [chunk], scanner, codecs, mayWait: false });
     } catch (error) {
       if (error instanceof DiskFault) cache.noteUnreadable(error.path);
       throw error;

@@ -1,6 +1,4 @@
 /** Whether a remote segment can stand for local records. Promises reject with KafkaError. */
-import { ErrorCode } from "../../../core/model/error_code.ts";
-import { KafkaError } from "../../../core/model/errors.ts";
 import type { Offset } from "../../../core/model/offsets.ts";
 import {
   BATCH_HEADER_BYTES,
@@ -11,9 +9,8 @@ import {
   nextOffsetOf,
 } from "../../../core/model/record_batch.ts";
 import type { LogView } from "../../../storage/log/log_view.ts";
-import { PendingRead } from "../../../storage/segment/pending_read.ts";
-import { isOutOfRange } from "../../../storage/segment/read_plan.ts";
-import { fileSource } from "./file_source.ts";
+import { LogCursor } from "../../../storage/read/log_cursor.ts";
+import { localSource } from "../../../storage/read/log_source.ts";
 import { keysOf } from "../objects/object_layout.ts";
 import type { PartitionId, RemoteSegment } from "../catalog/remote_segment.ts";
 import { nullIfMissing } from "../ownership/store_notes.ts";
@@ -35,7 +32,7 @@ export async function isCopyOf(
   segment: RemoteSegment,
   log: LogView,
 ): Promise<boolean> {
-  const header = await headerAt(context, log, (segment.nextOffset - 1) as Offset);
+  const header = await headerAt(log, (segment.nextOffset - 1) as Offset);
   if (header !== null && nextOffsetOf(header, 0) !== segment.nextOffset) return false;
   return endsWith(context, id, segment, header);
 }
@@ -60,18 +57,10 @@ async function endsWith(
 }
 
 /** Null: compaction has removed the batch with that offset, or it has an old message format. */
-async function headerAt({ clock }: TierContext, log: LogView, offset: Offset): Promise<Uint8Array | null> {
-  for (let mayWait = false; ; mayWait = true) {
-    if (!log.isOpen) throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "the log was closed");
-    try {
-      const plan = log.planRead(offset, log.logEndOffset, 1, true, mayWait);
-      const range = isOutOfRange(plan) ? undefined : plan.ranges[0];
-      if (range === undefined || range.length < BATCH_HEADER_BYTES) return null;
-      const header = await fileSource(range.file, 0, clock).read({ ...range, length: BATCH_HEADER_BYTES });
-      return magicOf(header, 0) === MAGIC_V2 && baseOffsetOf(header, 0) <= offset ? header : null;
-    } catch (error) {
-      if (!(error instanceof PendingRead)) throw error;
-      await error.load();
-    }
-  }
+async function headerAt(log: LogView, offset: Offset): Promise<Uint8Array | null> {
+  const cursor = new LogCursor(localSource(log), offset, "written", "replica");
+  const stored = await cursor.copy({ maxBytes: 1, onOutOfRange: "end" });
+  if (stored === null || stored.bytes.length < BATCH_HEADER_BYTES) return null;
+  const header = stored.bytes.subarray(0, BATCH_HEADER_BYTES);
+  return magicOf(header, 0) === MAGIC_V2 && baseOffsetOf(header, 0) <= offset ? header : null;
 }

@@ -4,7 +4,7 @@ import type { Codecs } from "../../../core/model/compression.ts";
 import * as batch from "../../../core/model/record_batch.ts";
 import { scans } from "../../../io/scans.ts";
 import type { FileRange } from "../../../storage/segment/read_plan.ts";
-import type { PlacedRun } from "../../log_reader.ts";
+import type { BatchRun } from "../../../storage/read/log_cursor.ts";
 import type { BatchMark, Checkpoint } from "./index_files.ts";
 import type { HistoryQuery, IndexPart, KeyRange, SearchKey } from "./index_part.ts";
 import { KeyCursor } from "./key_cursor.ts";
@@ -95,7 +95,7 @@ export class IndexState {
   }
 
   /** Whether compaction has removed records of this run, which may have been tombstones that the index needs. */
-  hasGapIn({ bytes, next }: PlacedRun, logStartOffset: number): boolean {
+  hasGapIn({ bytes, next }: BatchRun, logStartOffset: number): boolean {
     let expected = Math.max(this.endOffset, logStartOffset);
     for (const { start } of batchesIn(bytes, 0, bytes.length)) {
       if (expected >= next) break;
@@ -107,7 +107,7 @@ export class IndexState {
     return false;
   }
 
-  add({ bytes, next, ranges, spans }: PlacedRun, codecs: Codecs): void {
+  add({ bytes, next, ranges, spans }: BatchRun, codecs: Codecs): void {
     for (const span of spans) this.#addBatch(bytes, span, positionOf(span.start, ranges), codecs);
     this.endOffset = Math.max(this.endOffset, next);
   }

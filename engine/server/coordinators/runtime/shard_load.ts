@@ -1,19 +1,19 @@
 import type { Clock } from "../../../io/clock.ts";
 import { Turn } from "../../../io/async/turn.ts";
 import { endTransactionMarker } from "../../../storage/segment/control_record.ts";
-import type { FileRange } from "../../../storage/segment/read_plan.ts";
-import { UNPACKED_BYTES_MAX, batchesIn, packedRecordsOf } from "../../../core/model/batch_run.ts";
+import { LogCursor, damagedBatch, nameOf } from "../../../storage/read/log_cursor.ts";
+import type { Role } from "../../../storage/read/log_cursor.ts";
+import type { Isolation } from "../../../storage/read/log_source.ts";
+import { UNPACKED_BYTES_MAX, packedRecordsOf } from "../../../core/model/batch_run.ts";
 import type { BatchSpan } from "../../../core/model/batch_run.ts";
 import { Codec, CompressionError } from "../../../core/model/compression.ts";
 import type { Codecs } from "../../../core/model/compression.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
-import { DiskFault, KafkaError } from "../../../core/model/errors.ts";
-import { startsLegacy, upgradedRun } from "../../../io/codecs/legacy_upgrade.ts";
+import { KafkaError } from "../../../core/model/errors.ts";
 import type { Offset } from "../../../core/model/offsets.ts";
 import * as batch from "../../../core/model/record_batch.ts";
 import { RecordsError, readRecords } from "../../../core/model/records.ts";
-import type { Crc32c } from "../../../core/model/records.ts";
-import type { FetchPlan, Partition } from "../../../storage/partition/partition.ts";
+import type { Partition } from "../../../storage/partition/partition.ts";
 import type { StateMachine } from "./state_machine.ts";
 
 export interface LoadParts {
@@ -22,7 +22,6 @@ export interface LoadParts {
   /** For loads that run at the same time. Absent: the load has its own. */
   readonly turn?: Turn;
   readonly codecs: Codecs;
-  readonly crc32c: Crc32c;
   /** Asked after every pause: nobody wants the result any more. */
   isCancelled(): boolean;
   /** The load has read all that is committed, and waits for the ISR to commit the rest. */
@@ -89,7 +88,7 @@ class StateLoad {
       if (this.#next >= partition.log.logEndOffset) break;
       const { highWatermark } = partition;
       if (this.#next >= highWatermark) await this.#progress();
-      else await this.#replayRun(partition.planRead(this.#next, READ_BYTES, "uncommitted", true), highWatermark);
+      else await this.#replayRun("uncommitted", "leader", highWatermark);
     }
     finish({ recordCount: this.#recordCount, byteCount: this.#byteCount });
   }
@@ -99,50 +98,26 @@ class StateLoad {
     const upTo = isolation === "written" ? partition.log.writtenOffset : partition.highWatermark;
     for (this.#next = from; this.#next < upTo;) {
       this.#checkWanted();
-      await this.#replayRun(partition.planReplicaRead(this.#next, READ_BYTES, isolation, true), upTo);
+      await this.#replayRun(isolation, "replica", upTo);
     }
     return this.#next;
   }
 
   /** One read from disk. `upTo` is where the log was readable to. */
-  async #replayRun(plan: FetchPlan, upTo: Offset): Promise<void> {
-    const { crc32c, partition } = this.#parts;
-    if (plan.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE && partition.log.logStartOffset > this.#next) {
-      this.#next = partition.log.logStartOffset; // deleted meanwhile
+  async #replayRun(isolation: Isolation, role: Role, upTo: Offset): Promise<void> {
+    const { codecs, partition } = this.#parts;
+    const cursor = new LogCursor(partition, this.#next, isolation, role);
+    const options = { codecs, maxBytes: READ_BYTES, onOutOfRange: "skip", giveWay: () => this.#giveWay() } as const;
+    const run = await cursor.read(options).finally(() => this.#checkWanted());
+    if (run === null) {
+      this.#next = Math.max(upTo, cursor.offset) as Offset; // compaction or deletion left nothing before it
       return;
     }
-    if (plan.errorCode !== ErrorCode.NONE) throw this.#unreadable(plan.errorCode);
-    if (plan.byteCount === 0) {
-      this.#next = upTo; // compaction left nothing behind the last batch
-      return;
+    for (const span of run.spans) {
+      await this.#replayBatch(run.bytes, span);
+      this.#next = batch.nextOffsetOf(run.bytes, span.start);
     }
-    const stored = await this.#read(plan.ranges, plan.byteCount);
-    if (stored === null) return;
-    const bytes = startsLegacy(stored) ? await this.#upgraded(stored) : stored;
-    const before = this.#next;
-    for (const span of batchesIn(bytes, 0, bytes.length)) {
-      const after = batch.nextOffsetOf(bytes, span.start);
-      if (after <= this.#next) continue;
-      const crc = crc32c(bytes, span.start + batch.ATTRIBUTES_AT, span.end);
-      if (crc !== batch.crcOf(bytes, span.start)) throw this.#damaged("its CRC does not match");
-      await this.#replayBatch(bytes, span);
-      this.#next = after;
-    }
-    if (this.#next === before) throw this.#damaged("there is no complete batch there");
-    this.#byteCount += bytes.length;
-  }
-
-  /** A topic of committed offsets may be older than today's format. */
-  async #upgraded(stored: Uint8Array): Promise<Uint8Array> {
-    const { codecs, crc32c } = this.#parts;
-    const giveWay = () => this.#giveWay();
-    const tools = { codecs, crc32c, unpackedBytesMax: UNPACKED_BYTES_MAX, giveWay };
-    try {
-      return (await upgradedRun(stored, tools)).bytes;
-    } catch (error) {
-      if (!(error instanceof RecordsError || error instanceof CompressionError)) throw error;
-      throw this.#damaged(error.message, error);
-    }
+    this.#byteCount += run.bytes.length;
   }
 
   async #replayBatch(bytes: Uint8Array, span: BatchSpan): Promise<void> {
@@ -193,27 +168,6 @@ class StateLoad {
     }
   }
 
-  /** Null: the records were deleted meanwhile, and a new plan will say so. */
-  async #read(ranges: readonly FileRange[], byteCount: number): Promise<Uint8Array | null> {
-    const { partition } = this.#parts;
-    try {
-      const bytes = new Uint8Array(byteCount);
-      let at = 0;
-      for (const { file, position, length } of ranges) {
-        // What is not in the page cache is fetched off the loop, which would stall otherwise.
-        if (!file.isResident(position, length)) await file.warm(position, length);
-        const count = file.read(bytes, at, length, position);
-        at += count;
-        if (count < length) break;
-      }
-      return bytes.subarray(0, at);
-    } catch (error) {
-      const isDeleted = partition.isGone || partition.log.logStartOffset > this.#next;
-      if (error instanceof DiskFault && isDeleted) return null;
-      throw error;
-    }
-  }
-
   async #giveWay(): Promise<void> {
     if (!this.#turn.isOver) return;
     await this.#turn.next();
@@ -239,19 +193,7 @@ class StateLoad {
     throw new KafkaError(ErrorCode.NOT_COORDINATOR, `${nameOf(partition)} is no longer loaded`);
   }
 
-  #unreadable(errorCode: ErrorCode): KafkaError {
-    const where = nameOf(this.#parts.partition);
-    return new KafkaError(errorCode, `${where} cannot be read at offset ${this.#next}`);
-  }
-
   #damaged(reason: string, cause?: unknown): KafkaError {
-    const where = nameOf(this.#parts.partition);
-    
-    const message = `the batch at offset ${this.#next} of ${where} is damaged: ${reason}`;
-    return new KafkaError(ErrorCode.CORRUPT_MESSAGE, message, cause);
+    return damagedBatch(this.#parts.partition, this.#next, reason, cause);
   }
-}
-
-function nameOf(partition: Partition): string {
-  return `${partition.topic}-${partition.index}`;
 }

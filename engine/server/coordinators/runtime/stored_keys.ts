@@ -1,7 +1,7 @@
 import { ReadOnlyLog } from "../../../storage/log/read_only_log.ts";
 import type { ReadOnlyLogOptions } from "../../../storage/log/read_only_log.ts";
 import { isOutOfRange } from "../../../storage/segment/read_plan.ts";
-import type { ReadPlan } from "../../../storage/segment/read_plan.ts";
+import { copyBlocking } from "../../../storage/read/copy_ranges.ts";
 import { batchesIn, recordsOfBatch } from "../../../core/model/batch_run.ts";
 import { CompressionError } from "../../../core/model/compression.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
@@ -19,7 +19,7 @@ export function* storedKeys(options: ReadOnlyLogOptions, bytesMax: number): Gene
     for (let left = bytesMax; left > 0 && next < log.logEndOffset;) {
       const plan = log.planRead(next, Math.min(READ_BYTES, left), true);
       if (isOutOfRange(plan) || plan.byteCount === 0) return;
-      const bytes = readPlanned(plan);
+      const bytes = copyBlocking(plan);
       let after = next;
       for (const span of batchesIn(bytes, 0, bytes.length)) {
         for (const { key } of recordsOfBatch(bytes, span, next, options.codecs)) if (key !== null) yield key;
@@ -35,11 +35,4 @@ export function* storedKeys(options: ReadOnlyLogOptions, bytesMax: number): Gene
   } finally {
     log?.close();
   }
-}
-
-export function readPlanned({ byteCount, ranges }: ReadPlan): Uint8Array {
-  const bytes = new Uint8Array(byteCount);
-  let at = 0;
-  for (const { file, length, position } of ranges) at += file.read(bytes, at, length, position);
-  return bytes.subarray(0, at);
 }

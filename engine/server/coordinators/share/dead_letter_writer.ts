@@ -156,10 +156,10 @@ export class DeadLetterWriter {
 
   /** The first waiting records, as many as fit into one batch of the topic. */
   async #nextLetters(topic: TopicImage, copiesRecords: boolean): Promise<RecordInput[]> {
-    const { clock, codecs, partition, store } = this.#options;
+    const { codecs, partition, store } = this.#options;
     const { cleanupPolicy, maxMessageBytes } = store.config.logConfig(ownTopicConfigs(store.image, topic));
     const [room, needsKeys] = [maxMessageBytes - BATCH_HEADER_BYTES, cleanupPolicy.includes("compact")];
-    const originals = copiesRecords ? new OriginalRecords(partition, clock, codecs) : null;
+    const originals = copiesRecords ? new OriginalRecords(partition, codecs) : null;
     const letters: RecordInput[] = [];
     let bytes = 0;
     for (const range of this.#waiting) {

@@ -1,35 +1,29 @@
-import { fileSource } from "../../../cluster/tier/transfer/file_source.ts";
 import { partitionError } from "../../../cluster/replication/leader_append.ts";
-import { batchesIn, packedRecordsOf } from "../../../core/model/batch_run.ts";
+import { packedRecordsOf } from "../../../core/model/batch_run.ts";
 import { CompressionError } from "../../../core/model/compression.ts";
 import type { Codecs } from "../../../core/model/compression.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
+import { KafkaError } from "../../../core/model/errors.ts";
 import type { Offset } from "../../../core/model/offsets.ts";
 import * as batch from "../../../core/model/record_batch.ts";
 import { RecordsError, readRecords } from "../../../core/model/records.ts";
 import type { StoredRecord } from "../../../core/model/records.ts";
-import type { Clock } from "../../../io/clock.ts";
-import { startsLegacy, upgradedRun } from "../../../io/codecs/legacy_upgrade.ts";
-import { scans } from "../../../io/scans.ts";
 import type { Partition } from "../../../storage/partition/partition.ts";
+import { LogCursor } from "../../../storage/read/log_cursor.ts";
 
 /** Every share partition may hold one batch at the same time. */
 const UNPACKED_BYTES_MAX = 32 * 1024 * 1024;
-/** A read from tiered storage downloads an index and some chunks, one for each look. */
-const LOOKS_MAX = 16;
 
 /** OriginalRecords: reads the records that go into dead letters. It keeps the batch that it read last. */
 export class OriginalRecords {
   readonly #partition: Partition;
-  readonly #clock: Clock;
   readonly #codecs: Codecs;
   #first = 0;
   #last = -1;
   #records = new Map<Offset, StoredRecord>();
 
-  constructor(partition: Partition, clock: Clock, codecs: Codecs) {
+  constructor(partition: Partition, codecs: Codecs) {
     this.#partition = partition;
-    this.#clock = clock;
     this.#codecs = codecs;
   }
 
@@ -44,7 +38,8 @@ export class OriginalRecords {
       try {
         await this.#load(offset);
       } catch (error) {
-        if (!(error instanceof CompressionError || error instanceof RecordsError)) throw error;
+        const isCorrupt = error instanceof KafkaError && error.errorCode === ErrorCode.CORRUPT_MESSAGE;
+        if (!(isCorrupt || error instanceof CompressionError || error instanceof RecordsError)) throw error;
       }
     }
     return this.#records.get(offset) ?? null;
@@ -52,30 +47,15 @@ export class OriginalRecords {
 
   async #load(offset: Offset): Promise<void> {
     const codecs = this.#codecs;
-    let bytes = await this.#readBatch(offset);
-    if (startsLegacy(bytes)) {
-      ({ bytes } = await upgradedRun(bytes, { codecs, crc32c: scans().crc32c, unpackedBytesMax: UNPACKED_BYTES_MAX }));
-    }
-    const [span] = batchesIn(bytes, 0, bytes.length);
-    if (span === undefined) return;
-    // The letter gets a new CRC, which would vouch for rotted bytes.
-    if (scans().crc32c(bytes, span.start + batch.ATTRIBUTES_AT, span.end) !== batch.crcOf(bytes, span.start)) return;
+    const cursor = new LogCursor(this.#partition, offset, "uncommitted", "leader");
+    const run = await cursor.read({ codecs, maxBytes: 1, unpackedBytesMax: UNPACKED_BYTES_MAX, onOutOfRange: "end" });
+    const span = run?.spans[0];
+    if (run === null || span === undefined) return;
+    const { bytes } = run;
     this.#last = batch.lastOffsetOf(bytes, span.start);
     const packed = packedRecordsOf(bytes, span);
     if (packed === null) return;
     const unpacked = await codecs.decompress(packed.codec, packed.bytes, UNPACKED_BYTES_MAX);
     for (const record of readRecords(bytes, span.start, unpacked)) this.#records.set(record.offset, record);
-  }
-
-  async #readBatch(offset: Offset): Promise<Uint8Array> {
-    const partition = this.#partition;
-    for (let looks = 0; looks < LOOKS_MAX; looks++) {
-      const { errorCode, pending, ranges } = partition.planRead(offset, 1, "uncommitted", true);
-      if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE || errorCode === ErrorCode.CORRUPT_MESSAGE) return Buffer.of();
-      if (errorCode !== ErrorCode.NONE) throw partitionError(partition.topic, partition.index, errorCode);
-      if (pending !== undefined) await pending.load();
-      else return Buffer.concat(await Promise.all(ranges.map((one) => fileSource(one.file, 0, this.#clock).read(one))));
-    }
-    throw partitionError(partition.topic, partition.index, ErrorCode.REQUEST_TIMED_OUT);
   }
 }

@@ -5,9 +5,12 @@ import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
 import type { MonotonicMs, Offset, TimestampMs } from "../../../core/model/offsets.ts";
 import * as batch from "../../../core/model/record_batch.ts";
-import type { FetchPlan, Isolation, Partition } from "../../../storage/partition/partition.ts";
-import { joinRanges, walkBatches } from "./batch_walk.ts";
-import type { WalkedBatch } from "./batch_walk.ts";
+import type { FetchPlan, Partition } from "../../../storage/partition/partition.ts";
+import { joinRanges, walkBatches } from "../../../storage/read/batch_walk.ts";
+import type { WalkedBatch } from "../../../storage/read/batch_walk.ts";
+import { LogCursor } from "../../../storage/read/log_cursor.ts";
+import type { Isolation } from "../../../storage/read/log_source.ts";
+import type { PendingRead } from "../../../storage/segment/pending_read.ts";
 import type { DeadRange } from "./dead_letter.ts";
 import type { DeadLetterWriter } from "./dead_letter_writer.ts";
 import { Acknowledgement, InFlight, RecordState } from "./in_flight.ts";
@@ -79,8 +82,8 @@ export interface Taken {
 export type TakeOutcome =
   | { readonly kind: "taken"; readonly taken: Taken }
   | { readonly kind: "nothing" }
-  /** Not in the page cache: warm these, then ask again. */
-  | { readonly kind: "cold"; readonly ranges: readonly FileRange[] }
+  /** The records are on the disk: load them, then ask again. */
+  | { readonly kind: "cold"; readonly pending: PendingRead }
   | { readonly kind: "failed"; readonly errorCode: ErrorCode };
 
 const NOTHING: TakeOutcome = { kind: "nothing" };
@@ -201,7 +204,7 @@ export class SharePartition {
     return hit?.offset ?? partition.highWatermark;
   }
 
-  /** Bytes that `take` could read; Infinity where it has to tell of an error. */
+  /** Bytes that `take` could read; Infinity where it has to tell of an error, or has to ask the disk. */
   availableBytes(maxBytes: number): number {
     const { partition } = this.#parts;
     const inFlight = this.#inFlight;
@@ -209,30 +212,28 @@ export class SharePartition {
     if (inFlight === null || !inFlight.hasRoom) return 0;
     // Records may have been deleted that somebody was still to have.
     inFlight.advanceTo(partition.log.logStartOffset);
-    return partition.planRead(inFlight.nextFetchOffset, maxBytes, this.isolation, true).byteCount;
+    const plan = new LogCursor(partition, inFlight.nextFetchOffset, this.isolation, "leader").locate(maxBytes, true);
+    return plan.pending?.source === "disk" ? Infinity : plan.byteCount;
   }
 
-  /** `mayBeCold`: the answer "cold" is wanted where it applies. */
-  take(taking: Taking, mayBeCold: boolean): TakeOutcome {
+  take(taking: Taking): TakeOutcome {
     const { clock, partition } = this.#parts;
     const rules = this.#parts.rules();
-    const lockedUntil = (clock.monotonicMs() + rules.lockMs) as MonotonicMs;
+    const nowMs = clock.monotonicMs();
+    const lockedUntil = (nowMs + rules.lockMs) as MonotonicMs;
     for (let reads = 0; reads < READS_MAX; reads++) {
       const inFlight = this.#inFlight;
       if (this.#isGone || partition.isGone) return GONE;
       if (inFlight === null || !inFlight.hasRoom) return NOTHING;
       const from = inFlight.nextFetchOffset;
-      const plan = partition.planRead(from, taking.maxBytes, rules.isolation, true);
+      const plan = new LogCursor(partition, from, rules.isolation, "leader").plan(taking.maxBytes, true, nowMs);
       if (plan.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) {
         if (!inFlight.advanceTo(partition.log.logStartOffset)) return NOTHING;
         continue;
       }
       if (plan.errorCode !== ErrorCode.NONE) return { kind: "failed", errorCode: plan.errorCode };
-      if (plan.byteCount === 0) return NOTHING;
-      if (mayBeCold) {
-        const cold = plan.ranges.filter(({ file, length, position }) => !file.isResident(position, length));
-        if (cold.length > 0) return { kind: "cold", ranges: cold };
-      }
+      const { byteCount, pending } = plan;
+      if (byteCount === 0) return pending?.source === "disk" ? { kind: "cold", pending } : NOTHING;
       const taken = this.#takeFrom(inFlight, plan, from, taking, lockedUntil);
       if (taken !== null) return { kind: "taken", taken };
       if (inFlight.nextFetchOffset === from) return NOTHING;

@@ -101,7 +101,7 @@ class FramePush extends Call implements Reply {
     const gathered = new GatheredRecords(scratch);
     const entries = planned.map(({ handle, highWatermark, logStartOffset, partition, range }) => {
       if (range !== null) replicationThrottle.sent(partition, range.length);
-      return { handle, highWatermark, logStartOffset, records: range && gathered.recentRecordsOf(range) };
+      return { handle, highWatermark, logStartOffset, records: range && gathered.recordsOf([range], range.length) };
     });
     writer.beginFrame();
     writer.int32(this.correlationId);

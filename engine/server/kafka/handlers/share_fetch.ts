@@ -14,9 +14,10 @@
  *   say which records are the member's.
  */
 import { ErrorCode } from "../../../core/model/error_code.ts";
+import { DiskFault } from "../../../core/model/errors.ts";
 import { endOfTick } from "../../../io/async/turn.ts";
 import type { Cancel } from "../../../io/clock.ts";
-import type { FileRange } from "../../../storage/segment/read_plan.ts";
+import type { PendingRead } from "../../../storage/segment/pending_read.ts";
 import type { SharePartition, Taken } from "../../coordinators/share/share_partition.ts";
 import { FINAL_EPOCH, INITIAL_EPOCH } from "../../coordinators/share/share_sessions.ts";
 import type {
@@ -30,6 +31,8 @@ import type { Writer } from "../../../core/wire/writer.ts";
 import { decodeBody, failCall } from "../call.ts";
 import type { Call, Reply, ServedApi } from "../call.ts";
 import { leadersOf, whyMissing } from "../cluster_view.ts";
+import { LOADS_AT_ONCE } from "../fetch/fetch_call.ts";
+import { diskTimeoutMs } from "../fetch/stage.ts";
 import { GatheredRecords } from "../gathered_records.ts";
 import { READ_GROUP } from "../../security/needs.ts";
 import {
@@ -83,13 +86,15 @@ class ShareFetchCall implements Reply {
   #hasProgress = false;
   /** Ends the wait for that. */
   #wake: (() => void) | null = null;
+  /** Those whose records are being read from the disk. */
+  readonly #loading = new Set<Fetched>();
 
   constructor(call: Call, request: Request) {
     this.#call = call;
     this.#request = request;
     call.onHurry = () => {
       this.#isHurried = true;
-      this.#wake?.();
+      this.#onProgress();
     };
     call.onAbandoned = () => {
       this.#isAbandoned = true;
@@ -189,15 +194,17 @@ class ShareFetchCall implements Reply {
     // A new connection must not get around the wait.
     if ((this.#call.services.quotas?.chargeAcquired(this.#call, 0) ?? 0) > 0) return;
     const stopListening = this.#listen();
-    const deadline = clock.monotonicMs() + this.#request.maxWaitMs;
+    const { maxWaitMs } = this.#request;
+    const sinceMs = clock.monotonicMs();
     try {
       while (!this.#isAbandoned) {
-        const leftMs = deadline - clock.monotonicMs();
-        const isLast = leftMs <= 0 || this.#isHurried;
+        const waitedMs = clock.monotonicMs() - sinceMs;
+        const waitMs = this.#isHurried ? 0 : maxWaitMs;
         this.#hasProgress = false;
-        if (isLast || this.#isEnough(ready)) await this.#take(ready);
-        if (isLast || this.#fetched.some(hasNews)) break;
-        await this.#progress(leftMs);
+        if (waitedMs >= waitMs || this.#isEnough(ready)) this.#take(ready);
+        const timeoutMs = this.#loading.size > 0 ? diskTimeoutMs(maxWaitMs, false) : waitMs;
+        if (waitedMs >= timeoutMs || this.#fetched.some(hasNews)) break;
+        await this.#progress(timeoutMs - waitedMs);
         ready = this.#fetched.filter(isReady);
       }
     } finally {
@@ -268,12 +275,12 @@ class ShareFetchCall implements Reply {
     return Math.max(0, Math.min(this.#request.maxBytes, config.number("fetch.max.bytes"), ofQuota));
   }
 
-  async #take(ready: readonly Fetched[]): Promise<void> {
+  #take(ready: readonly Fetched[]): void {
     const { batchSize, maxRecords, shareAcquireMode } = this.#request;
     const perPartition = Math.floor(this.#maxBytes / Math.max(1, ready.length));
     let recordsLeft = maxRecords;
     for (const fetched of ready) {
-      if (fetched.errorCode !== ErrorCode.NONE || recordsLeft <= 0 || this.#isAbandoned) continue;
+      if (fetched.errorCode !== ErrorCode.NONE || recordsLeft <= 0 || this.#loading.has(fetched)) continue;
       const taking = {
         memberId: this.#request.memberId!,
         recordsMax: recordsLeft,
@@ -281,12 +288,8 @@ class ShareFetchCall implements Reply {
         isStrict: shareAcquireMode === RECORD_LIMIT_MODE,
         maxBytes: perPartition,
       };
-      let outcome = fetched.share!.take(taking, true);
-      if (outcome.kind === "cold") {
-        await warm(outcome.ranges);
-        if (this.#isAbandoned) return;
-        outcome = fetched.share!.take(taking, false);
-      }
+      const outcome = fetched.share!.take(taking);
+      if (outcome.kind === "cold") this.#load(fetched, outcome.pending);
       if (outcome.kind === "failed") fetched.errorCode = outcome.errorCode;
       if (outcome.kind !== "taken") continue;
       fetched.taken = outcome.taken;
@@ -294,9 +297,25 @@ class ShareFetchCall implements Reply {
     }
   }
 
+  /** The request does not wait for it if another partition has records, but the next one finds them loaded. */
+  #load(fetched: Fetched, pending: PendingRead): void {
+    if (this.#loading.size === LOADS_AT_ONCE) return;
+    this.#loading.add(fetched);
+    this.#call.services.requestMeter?.readCold();
+    void pending.loadOrFail()
+      .catch((error: unknown) => {
+        if (error instanceof DiskFault) fetched.errorCode = ErrorCode.KAFKA_STORAGE_ERROR;
+        else failCall(this.#call, error);
+      })
+      .then(() => {
+        this.#loading.delete(fetched);
+        this.#onProgress();
+      });
+  }
+
   /** Until something may be available, the time is over, or the client is. */
   #progress(waitMs: number): Promise<void> {
-    if (this.#isAbandoned || this.#isHurried || this.#hasProgress || waitMs <= 0) return Promise.resolve();
+    if (this.#isAbandoned || this.#hasProgress || waitMs <= 0) return Promise.resolve();
     return new Promise((resolve) => {
       const wake = (): void => {
         this.#wake = null;
@@ -420,8 +439,4 @@ function rotated<One>(partitions: readonly One[], epoch: number): One[] {
   if (partitions.length === 0 || epoch < 0) return [...partitions];
   const first = epoch % partitions.length;
   return [...partitions.slice(first), ...partitions.slice(0, first)];
-}
-
-async function warm(ranges: readonly FileRange[]): Promise<void> {
-  for (const { file, length, position } of ranges) await file.warm(position, length);
 }

@@ -341,9 +341,11 @@ export class LogWriter implements StagedTail, JointMember, Stop {
   }
 
   #wrote(write: Write): void {
-    const { commit, segments } = this.#parts;
+    const { commit, environment, segments } = this.#parts;
     const { endOffset, route, segment, to } = write;
     const { acks } = this;
+    segment.file.verified.advanceTo(environment.clock.monotonicMs());
+    segment.file.verified.add(write.from, to, endOffset);
     write.undo.producers = null;
     if (route === "memory") this.#heldOffset = endOffset;
     if (route === "journal first") this.#queue.syncedAlone(write);

@@ -60,9 +60,8 @@ test("an offset within a compressed batch: groups go back with it, and no produc
   const offsetOf = async (groupId: string) =>
     (await admin.fetchOffsets({ groupId, topics: ["t"] }))[0]!.partitions[0]!.offset;
   expect([await offsetOf("ahead"), await offsetOf("behind")]).toEqual(["2", "1"]);
-  const last = [
-    ...recordsIn(copy.partition("__share_group_state"), codecs, { encoding: "hex", isolation: "committed" }),
-  ].at(-1)!;
+  const states = copy.partition("__share_group_state");
+  const last = (await recordsIn(states, codecs, { encoding: "hex", isolation: "committed" })).at(-1)!;
   expect(
     parseShareRecord({ key: Buffer.from(last.key!, "hex"), value: Buffer.from(last.value!, "hex") }),
   ).toMatchObject({ state: { startOffset: 2 } });

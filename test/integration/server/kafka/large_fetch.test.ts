@@ -113,7 +113,7 @@ test("without a session it is planned in turns and parked, and misses no record 
   };
   const append = (index: number): unknown =>
     broker.store.partitions.find("wide", index)!.append([BATCH.slice()], "client");
-  using planned = spyOn(Partition.prototype, "planReplicaRead");
+  using planned = spyOn(Partition.prototype, "planRead");
   const wake = async (): Promise<void> => {
     const parked = ask({});
     await until(() => broker.broker.parkedPartitions === INDEXES.length, "the fetch waits");

@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { loadNative } from "../../../../native/native.ts";
 import { Sender } from "../../../../engine/server/net/sender.ts";
-import { TailedFile } from "../../../../engine/storage/segment/segment_file.ts";
+import { CACHED_RANGES, rangeIn } from "../../../support/cached_ranges.ts";
 import type { Disk, DiskFile } from "../../../../engine/io/disk.ts";
 import { DescriptorPool } from "../../../../engine/io/system/disk_descriptors.ts";
 import { NodeDisk } from "../../../../engine/io/system/disk_node.ts";
@@ -97,10 +97,10 @@ for (const [name, net] of NETS) {
         expected.push(head.length, length);
       }
       const listener = serve(net, (socket) => {
-        const sender = new Sender(socket, { onIdle() {}, onBroken: (error) => { throw error; } });
+        const sender = new Sender(socket, CACHED_RANGES, { onIdle() {}, onBroken: (error) => { throw error; } });
         for (const part of parts) {
           if (part instanceof Uint8Array) sender.add(part);
-          else sender.addFile({ ...part, file: new TailedFile(part.file) });
+          else sender.addFile(rangeIn(part.file, part.position, part.length));
         }
         queueMicrotask(() => sender.send());
         return { ...IDLE, onWritable: () => sender.onWritable(), onEnd: () => socket.close() };
@@ -127,7 +127,7 @@ for (const [name, net] of NETS) {
       truncateSync(short.path, 1000);
       const broken = Promise.withResolvers<unknown>();
       const listener = serve(net, (socket) => {
-        const sender = new Sender(socket, {
+        const sender = new Sender(socket, CACHED_RANGES, {
           onIdle() {},
           onBroken(error) {
             broken.resolve(error);
@@ -135,7 +135,7 @@ for (const [name, net] of NETS) {
           },
         });
         sender.add(Uint8Array.of(1, 2, 3));
-        sender.addFile({ file: new TailedFile(short), position: 0, length: 5000 });
+        sender.addFile(rangeIn(short, 0, 5000));
         queueMicrotask(() => sender.send());
         return { ...IDLE, onWritable: () => sender.onWritable(), onSendFailed: broken.resolve };
       });

@@ -19,6 +19,7 @@ import type { Caller, Reply, Services } from "../../../../engine/server/kafka/ca
 import type { Connection } from "../../../../engine/server/net/connection.ts";
 import type { ConnectionHost } from "../../../../engine/server/net/connection.ts";
 import { Sender } from "../../../../engine/server/net/sender.ts";
+import { CACHED_RANGES } from "../../../support/cached_ranges.ts";
 import { SILENT_LOGGER } from "../../../../engine/io/logger.ts";
 import { SimulatedNet } from "../../../support/simulated/net_simulated.ts";
 import type { SimulatedPeer } from "../../../support/simulated/net_simulated.ts";
@@ -263,7 +264,7 @@ describe("a sender", () => {
       port: 0,
       buffers: SYSTEM_BUFFERS,
       accept(socket) {
-        const made = new Sender(socket, { onIdle: () => idle++, onBroken: (error) => { throw error; } });
+        const made = new Sender(socket, CACHED_RANGES, { onIdle: () => idle++, onBroken: (error) => { throw error; } });
         sender = made;
         const nothing = (): void => {};
         return {

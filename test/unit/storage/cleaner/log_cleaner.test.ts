@@ -357,7 +357,7 @@ describe("readers", () => {
     const { clock, directory, log } = opened;
     const compacted = log("c", 0, COMPACTED);
     await fill(clock, compacted);
-    const plan = compacted.planRead(5 as never, compacted.stableOffset, 1e6, true);
+    const plan = compacted.planBlockingRead(5 as never, compacted.stableOffset, 1e6, true);
     if (isOutOfRange(plan)) throw new Error("out of range");
     const read = () => plan.ranges.map(({ file, length, position }) => {
       const bytes = new Uint8Array(length);

@@ -160,7 +160,7 @@ class World {
     for (let round = 0; round < 5 && visible.length > 0; round++) {
       const wanted = visible[this.below(visible.length)]!;
       const from = Math.max(wanted.baseOffset, log.logStartOffset);
-      const plan = log.planRead(from as Offset, log.stableOffset, 1, true);
+      const plan = log.planBlockingRead(from as Offset, log.stableOffset, 1, true);
       expect(plan).toMatchObject({ startOffset: wanted.baseOffset, byteCount: wanted.bytes.length });
     }
   }

@@ -591,7 +591,7 @@ describe("batches that only other writers leave", () => {
       .toEqual([[0, 9], [20, 24], [1000, 1000]]);
     // Offsets that compaction took lead to the next batch.
     for (const [from, found] of [[5, 0], [12, 20], [25, 1000], [999, 1000]] as const) {
-      const plan = log.planRead(from as Offset, log.stableOffset, 1, true);
+      const plan = log.planBlockingRead(from as Offset, log.stableOffset, 1, true);
       expect(plan).toMatchObject({ startOffset: found });
     }
   });

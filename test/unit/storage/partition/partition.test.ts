@@ -4,7 +4,6 @@ import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import type { LogConfig } from "../../../../engine/core/config/log_config.ts";
 import type { LeaderEpoch, Offset } from "../../../../engine/core/model/offsets.ts";
 import * as batch from "../../../../engine/core/model/record_batch.ts";
-import { ANSWER_NOW, parkFetch } from "../../../../engine/storage/partition/fetch_wait.ts";
 import { Partition } from "../../../../engine/storage/partition/partition.ts";
 import { PartitionTable } from "../../../../engine/storage/partition/partition_table.ts";
 import { makeBatch, marker, microtasks, openLog, verifyAfterEach } from "../../../support/log_harness.ts";
@@ -187,103 +186,5 @@ describe("the table", () => {
     expect(table.size).toBe(0);
     expect([table.find("t", 0), table.findById(first.topicId, 0)]).toEqual([undefined, undefined]);
     expect(() => table.remove(first)).toThrow("not here");
-  });
-});
-
-describe("a fetch that finds too little", () => {
-  /** Partitions whose available bytes a test sets, parked together. */
-  function parked(minBytes: number, maxWaitMs: number, counts: number[]) {
-    const first = partitionWith();
-    const second = partitionWith();
-    const partitions = [first.partition, second.partition];
-    const state = { answers: 0, looks: 0, counts, isFresh: false };
-    const cancel = parkFetch(first.clock, {
-      minBytes,
-      maxWaitMs,
-      partitions: partitions.map((partition, index) => ({
-        partition,
-        counted: counts[index]!,
-        available: () => {
-          state.looks++;
-          return state.counts[index]!;
-        },
-      })),
-      answer: (isFresh) => {
-        state.answers++;
-        state.isFresh = isFresh;
-      },
-    });
-    const progress = async (...indexes: number[]) => {
-      for (const index of indexes) {
-        const { partition, clock } = [first, second][index]!;
-        partition.append([makeBatch(["x"])], "client");
-        clock.endTick();
-      }
-      await microtasks();
-    };
-    return { state, cancel, progress, clock: first.clock, partitions };
-  }
-
-  test("A: there is enough, or something to say, at once", () => {
-    expect(parked(10, 500, [4, 6]).state.answers).toBe(1);
-    expect(parked(10, 500, [0, ANSWER_NOW]).state.answers).toBe(1);
-    expect(parked(0, 500, [0, 0]).state.answers).toBe(1);
-  });
-
-  test("B: no wait was asked for", () => {
-    const { state, clock } = parked(10, 0, [1, 1]);
-    expect(state.answers).toBe(1);
-    expect(clock.timerCount).toBe(0);
-  });
-
-  test("C, D: progress is counted by the partition that made it, until there is enough", async () => {
-    const { state, progress, clock } = parked(10, 500, [1, 1]);
-    expect([state.answers, state.looks]).toEqual([0, 0]);
-    state.counts[0] = 5;
-    await progress(0);
-    expect([state.answers, state.looks]).toEqual([0, 1]);
-    state.counts[1] = 5;
-    await progress(1);
-    expect([state.answers, state.looks, state.isFresh]).toEqual([1, 2, true]);
-    expect(clock.timerCount).toBe(0);
-    await progress(0, 1);
-    clock.advance(1000);
-    expect([state.answers, state.looks]).toEqual([1, 2]);
-  });
-
-  test("progress of many in one tick is looked at once", async () => {
-    const { state, progress } = parked(10, 500, [0, 0]);
-    state.counts = [5, 5];
-    await progress(0, 1, 0, 1, 0);
-    expect([state.answers, state.looks]).toEqual([1, 2]);
-  });
-
-  test("E: a partition goes away or has an error", async () => {
-    const { state, partitions } = parked(10, 500, [0, 0]);
-    state.counts[1] = ANSWER_NOW;
-    partitions[1]!.retire();
-    await microtasks();
-    expect(state.answers).toBe(1);
-  });
-
-  test("F: the deadline passes", async () => {
-    const { state, clock, progress } = parked(10, 500, [1, 1]);
-    clock.advance(499);
-    expect(state.answers).toBe(0);
-    clock.advance(1);
-    expect([state.answers, state.isFresh]).toEqual([1, false]);
-    state.counts = [50, 50];
-    await progress(0);
-    expect(state.answers).toBe(1);
-  });
-
-  test("G: cancelled, nothing is answered and nothing kept, not even by progress on its way", async () => {
-    const { state, cancel, clock, progress } = parked(10, 500, [0, 0]);
-    state.counts = [50, 50];
-    const moving = progress(0);
-    cancel();
-    await moving;
-    clock.advance(1000);
-    expect([state.answers, state.looks, clock.timerCount]).toEqual([0, 0, 0]);
   });
 });

@@ -1,0 +1,98 @@
+/** Makes a range fit for sendfile: in the page cache, and verified since it got there. */
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { KafkaError } from "../../core/model/errors.ts";
+import { ignore } from "../../io/async/wait.ts";
+import { READ_LATER_BYTES } from "../../io/disk.ts";
+import { BatchVerifier } from "../log/verify_batches.ts";
+import type { FileRange } from "../segment/read_plan.ts";
+import type { Boundary } from "../segment/verified_bytes.ts";
+
+/** A read goes this far beyond what is wanted, where the last wanted batch most likely ends. */
+const SLACK_BYTES = 64 * 1024;
+const STEP_BYTES = READ_LATER_BYTES - SLACK_BYTES;
+/** The event loop verifies this much of the page cache faster than it could hand it to a thread. */
+const INLINE_BYTES_MAX = 64 * 1024;
+const INLINE_SLACK_BYTES = 16 * 1024;
+/** A reader in order is this many of its ranges ahead, so that the disk works while it does (bench/load, "cold"). */
+const AHEAD_RANGES = 4;
+const AHEAD_BYTES_MIN = 256 * 1024;
+const AHEAD_BYTES_MAX = 4 * 1024 * 1024;
+
+let inlineBuffer: Uint8Array | null = null;
+
+/** The first batch from the start of the range on that is not verified. It may lie far beyond the range. */
+export function unverifiedFrom({ baseOffset, file, position }: FileRange): Boundary {
+  return file.verified.endFrom(position) ?? { position, nextOffset: baseOffset };
+}
+
+/** Verifies the rest of a range on the event loop, if that is little and cached. Throws DiskFault. */
+export function verifyCached(range: FileRange): void {
+  const start = unverifiedFrom(range);
+  const wanted = range.position + range.length - start.position;
+  if (wanted > INLINE_BYTES_MAX || range.file.verified.damagedAt === start.position) return;
+  const buffer = (inlineBuffer ??= new Uint8Array(INLINE_BYTES_MAX + INLINE_SLACK_BYTES));
+  const length = Math.min(wanted + INLINE_SLACK_BYTES, range.segment.readableBytes - start.position);
+  if (range.file.readCached(buffer, 0, length, start.position) < length) return;
+  take(range, verifierFrom(range, start), buffer.subarray(0, length), length);
+}
+
+/** Verifies up to `end`, or up to the first bad batch, off the event loop. Rejects with DiskFault. */
+export async function verifyUpTo(range: FileRange, end: number): Promise<void> {
+  const { file, segment } = range;
+  const goal = Math.min(end, segment.readableBytes);
+  for (let at = unverifiedFrom(range); at.position < goal && at.position !== file.verified.damagedAt;) {
+    const start = { position: at.position, nextOffset: at.nextOffset };
+    const reached = await file.once(`verify ${start.position}`, () => verifyStep(range, start, goal));
+    if (reached.position === start.position) return;
+    at = file.verified.endFrom(reached.position) ?? reached;
+  }
+}
+
+/** For a reader that has come to `range` in order. A failure shows when those bytes are asked for. */
+export function verifyAhead(range: FileRange, verifiedEnd: number): void {
+  const { file, length, position, segment } = range;
+  if (verifiedEnd >= segment.readableBytes) return;
+  const aheadBytes = Math.min(AHEAD_BYTES_MAX, Math.max(AHEAD_BYTES_MIN, AHEAD_RANGES * length));
+  if (verifiedEnd >= position + aheadBytes || !file.verified.covers(position - 1, position)) return;
+  file.once("ahead", () => verifyUpTo(range, verifiedEnd + aheadBytes)).catch(ignore);
+}
+
+/** For a sender: a range may be evicted while it waits for a slow client. */
+export const SENDABLE_RANGES = {
+  isReady({ file }: FileRange, position: number, length: number): boolean {
+    return file.verified.covers(position, position + length) && file.isResident(position, length);
+  },
+
+  async load(range: FileRange, end: number): Promise<void> {
+    const { file, position } = range;
+    await verifyUpTo(range, end);
+    const { damagedAt } = file.verified;
+    if (damagedAt < position || damagedAt >= end) return;
+    throw new KafkaError(ErrorCode.CORRUPT_MESSAGE, `${file.path} is damaged at byte ${damagedAt}`);
+  },
+};
+
+async function verifyStep(range: FileRange, start: Boundary, end: number): Promise<Boundary> {
+  const verifier = verifierFrom(range, start);
+  const goal = Math.min(end, start.position + STEP_BYTES);
+  const sizeBytes = range.segment.readableBytes;
+  while (verifier.verified.position < goal && !verifier.isDamaged) {
+    const { neededBytes, openEnd, position } = verifier;
+    const wanted = Math.min(Math.max(goal, openEnd, position) - position + SLACK_BYTES, READ_LATER_BYTES);
+    const length = Math.min(Math.max(wanted, neededBytes), sizeBytes - position);
+    await range.file.readLater(position, length, (piece) => take(range, verifier, piece, length));
+  }
+  return verifier.verified;
+}
+
+function verifierFrom({ segment }: FileRange, start: Boundary): BatchVerifier {
+  return new BatchVerifier(start, { position: segment.readableBytes, nextOffset: segment.readableEnd });
+}
+
+function take({ file }: FileRange, verifier: BatchVerifier, piece: Uint8Array, asked: number): void {
+  const from = verifier.verified.position;
+  verifier.take(piece, asked);
+  const { nextOffset, position } = verifier.verified;
+  if (position > from) file.verified.add(from, position, nextOffset);
+  if (verifier.isDamaged) file.noteDamage(position, verifier.position + piece.length);
+}

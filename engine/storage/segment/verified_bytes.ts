@@ -1,0 +1,107 @@
+import { assert } from "../../core/base/assert.ts";
+import type { Offset } from "../../core/model/offsets.ts";
+
+/** A place between two batches of a file. */
+export interface Boundary {
+  readonly position: number;
+  /** No later batch has a lower offset. */
+  readonly nextOffset: Offset;
+}
+
+/** Whole batches, from `start` to the boundary. */
+interface Run {
+  start: number;
+  position: number;
+  nextOffset: Offset;
+  readonly sinceMs: number;
+}
+
+/** Another process may read evicted pages back, and nothing tells this one. */
+export const VERIFIED_FOR_MS = 10 * 60_000;
+/** A run is forgotten as a whole, so it stops growing at this age or size. */
+const RUN_MS_MAX = 60_000;
+const RUN_BYTES_MAX = 64 * 1024 * 1024;
+/** Readers retry at once, and must not have the same bad batch read each time. */
+export const DAMAGED_FOR_MS = 5_000;
+
+/**
+ * VerifiedBytes: the batches of one file that are known to be intact in the page cache, because this process has
+ * written or verified them, and has seen none of them evicted since. Cached alone is not enough: the kernel's
+ * readahead and other readers bring in pages that nobody has verified.
+ *
+ * Owner: a segment's file, which reports every read that may go to the disk. `advanceTo` tells it the time.
+ */
+export class VerifiedBytes {
+  /** Ascending, and without overlaps. */
+  #runs: Run[] = [];
+  #nowMs = 0;
+  /** No run is older. */
+  #oldestMs = Infinity;
+  #damage: { readonly position: number; readonly sinceMs: number } | null = null;
+
+  /** Where the last verification has met a bad batch, or -1. */
+  get damagedAt(): number {
+    return this.#damage?.position ?? -1;
+  }
+
+  set damagedAt(position: number) {
+    this.#damage = position < 0 ? null : { position, sinceMs: this.#nowMs };
+  }
+
+  advanceTo(nowMs: number): void {
+    this.#nowMs = nowMs;
+    if (this.#damage !== null && nowMs - this.#damage.sinceMs >= DAMAGED_FOR_MS) this.#damage = null;
+    if (nowMs - this.#oldestMs < VERIFIED_FOR_MS) return;
+    this.#runs = this.#runs.filter(({ sinceMs }) => nowMs - sinceMs < VERIFIED_FOR_MS);
+    this.#oldestMs = this.#runs.reduce((oldest, { sinceMs }) => Math.min(oldest, sinceMs), Infinity);
+  }
+
+  /** Where the verified batches end that go on from this byte. Null: the byte is not verified. */
+  endFrom(position: number): Boundary | null {
+    const runs = this.#runs;
+    let index = this.#indexAt(position);
+    if (index < 0 || runs[index]!.position <= position) return null;
+    while (runs[index + 1]?.start === runs[index]!.position) index++;
+    return runs[index]!;
+  }
+
+  covers(start: number, end: number): boolean {
+    return (this.endFrom(start)?.position ?? start) >= end;
+  }
+
+  add(start: number, end: number, nextOffset: Offset): void {
+    assert(start < end, "no bytes were verified", start, end);
+    const runs = this.#runs;
+    let index = this.#indexAt(start);
+    const before = index < 0 || runs[index]!.position < start ? null : runs[index]!;
+    if (before !== null && before.position >= end) return;
+    if (before !== null && this.#nowMs - before.sinceMs < RUN_MS_MAX && end - before.start <= RUN_BYTES_MAX) {
+      before.position = end;
+      before.nextOffset = nextOffset;
+    } else {
+      runs.splice(++index, 0, { start: before?.position ?? start, position: end, nextOffset, sinceMs: this.#nowMs });
+      this.#oldestMs = Math.min(this.#oldestMs, this.#nowMs);
+    }
+    while (index + 1 < runs.length && runs[index + 1]!.start < end) {
+      if (runs[index + 1]!.position <= end) runs.splice(index + 1, 1);
+      else runs[index + 1]!.start = end;
+    }
+  }
+
+  /** Forgets each run that has bytes in [start, end), unless `isKept` says so of those bytes. */
+  forget(start: number, end: number, isKept?: (position: number, length: number) => boolean): void {
+    if (this.#runs.length === 0) return;
+    this.#runs = this.#runs.filter((run) => {
+      const from = Math.max(start, run.start);
+      const length = Math.min(end, run.position) - from;
+      return length <= 0 || isKept?.(from, length) === true;
+    });
+  }
+
+  /** The last run that starts at or before `position`, or -1. Most reads and all writes are at the end. */
+  #indexAt(position: number): number {
+    let index = this.#runs.length - 1;
+    while (index >= 0 && this.#runs[index]!.start > position) index--;
+    return index;
+  }
+}
