@@ -14,6 +14,7 @@ import { requestHeader, responseHeader } from "../../core/wire/headers.ts";
 import { Reader } from "../../core/wire/reader.ts";
 import type { ValueOf } from "../../core/wire/schema.ts";
 import { WireError } from "../../core/wire/wire_error.ts";
+import { FRAME_PREFIX_BYTES } from "../../core/wire/wire_limits.ts";
 import type { Writer } from "../../core/wire/writer.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
@@ -111,7 +112,7 @@ class PeerConnection extends Connection {
     decodeFrom(requestHeader, requestHeaderVersion(api, version), reader);
     const request = decodeFrom(served.request, version, reader);
     const call = {
-      header: { frameBytes: own.length },
+      header: { frameBytes: own.length + FRAME_PREFIX_BYTES },
       takenUpAt: this.#host.sweptAt,
       reply: null as object | null,
       isDoneWithBytes: true,
