@@ -72,6 +72,11 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     file: "engine/cluster/replication/stream/partition_feed.ts",
     right: "if (this.partition.leadership !== leadership || this.partition.isGone) return false;",
     wrong: "",
+    also: {
+      file: "engine/cluster/replication/stream/partition_feed.ts",
+      right: "assert(this.partition.leadership === this.#leadership,",
+      wrong: "assert(true,",
+    },
     isOfSequenceOnly: true,
   },
   "stream-left-early": {

@@ -7,6 +7,7 @@ import type { MonotonicMs } from "../../core/model/offsets.ts";
 import type { Frame } from "../../core/wire/frame_splitter.ts";
 import { FrameSplitter, copyFrame } from "../../core/wire/frame_splitter.ts";
 import { WireError } from "../../core/wire/wire_error.ts";
+import { FRAME_PREFIX_BYTES } from "../../core/wire/wire_limits.ts";
 import { Writer } from "../../core/wire/writer.ts";
 import type { Logger } from "../../io/logger.ts";
 import {
@@ -245,8 +246,9 @@ export abstract class Connection<Call extends Exchange = Exchange>
     const calls = this.#calls;
     let at = this.#first;
     while (at < calls.length && !calls[at]!.holdsBytes) at++;
-    if (at < calls.length) return this.#receivedBytes - calls[at]!.streamAt;
-    return this.#receivedBytes - Math.max(this.#takenUpBytes, this.#meter.copiedUpTo);
+    if (at === calls.length) return this.#receivedBytes - Math.max(this.#takenUpBytes, this.#meter.copiedUpTo);
+    assert(!this.#isBarrier, "a request that is not pipelined holds the socket's bytes"); // C5
+    return this.#receivedBytes - calls[at]!.streamAt;
   }
 
   onWritable(): void {
@@ -292,6 +294,8 @@ export abstract class Connection<Call extends Exchange = Exchange>
    */
   protected interject(call: Call): void {
     if (this.#isClosed || this.#stage === "lingering") return;
+    assert(call.reply !== null, "an unasked message would hold up the responses behind it");
+    assert(call.header.frameBytes === 0 && !call.holdsBytes, "an unasked message has a request's bytes"); // C4
     let at = this.#calls.length;
     while (at > this.#first && this.#calls[at - 1]!.reply === null) at--;
     this.#calls.splice(at, 0, call);
@@ -445,11 +449,22 @@ export abstract class Connection<Call extends Exchange = Exchange>
     } finally {
       this.#isRunning = false;
     }
+    if (!this.#isClosed) this.#assertBytes();
     this.#socket.giveBack?.();
     this.onTurnEnded(beganAt);
     this.#endWhenDone();
     this.#countResponses();
     this.updateReading();
+  }
+
+  /** C4. It does not hold during a dispatch, where a handler may respond before its request is counted as taken up. */
+  #assertBytes(): void {
+    const waiting = this.#receivedBytes - this.#takenUpBytes;
+    const appended = this.#appendedBytes;
+    const dispatched = this.dispatchedBytes;
+    assert(waiting >= 0, "more bytes taken up than received", waiting);
+    assert(appended >= 0 && dispatched >= 0, "bytes released before their response", appended, dispatched);
+    assert(this.inFlight > 0 || appended + dispatched === 0, "bytes held after their response", appended, dispatched);
   }
 
   /** Hands requests to their handlers until there are none, or one must wait. Returns how many. */
@@ -500,11 +515,16 @@ export abstract class Connection<Call extends Exchange = Exchange>
 
   #dispatch(frame: Frame): void {
     const isPipelined = this.isPipelined(frame);
+    const { inFlight } = this;
+    assert(inFlight === 0 || (isPipelined && !this.#isBarrier), "a request is taken up out of turn", inFlight); // C2
+    assert(this.#isStreaming || !this.#sender.isBlocked, "a request is taken up for a peer that does not read"); // C3
     const mustCopy = !isPipelined && this.#socket.isLending === true; // C5
     const call = this.dispatch(mustCopy ? copyFrame(frame) : frame);
     if (call === null || this.#isClosed) return;
+    const { frameBytes } = call.header;
+    assert(frameBytes === FRAME_PREFIX_BYTES + frame.length, "a miscounted frame", frameBytes, frame.length); // C4
     call.streamAt = this.#takenUpBytes;
-    this.#takenUpBytes += call.header.frameBytes;
+    this.#takenUpBytes += frameBytes;
     if (call.reply === NO_ANSWER) return;
     this.#isBarrier = !isPipelined;
     if (!isPipelined) call.holdsBytes = false; // C5
@@ -587,7 +607,9 @@ export abstract class Connection<Call extends Exchange = Exchange>
     while (call !== undefined && call.reply !== null && writer.length < FLUSH_BYTES_MAX) {
       this.#first++;
       if (call.reply !== NO_ANSWER) call.writeAnswer(writer);
-      call = this.#calls[this.#first];
+      const next = this.#calls[this.#first];
+      assert(next === undefined || isBefore(call, next), "responses out of order", call.streamAt, next?.streamAt); // C1
+      call = next;
     }
     if (this.#first === this.#calls.length) {
       this.#calls.length = 0;
@@ -628,4 +650,9 @@ export abstract class Connection<Call extends Exchange = Exchange>
     } else logger.error(`a response could not be sent: ${describeError(error)}`, { peer });
     this.close();
   }
+}
+
+/** What the server says unasked has no place among the requests. */
+function isBefore(call: Exchange, next: Exchange): boolean {
+  return next.header.frameBytes === 0 || call.streamAt + call.header.frameBytes <= next.streamAt;
 }

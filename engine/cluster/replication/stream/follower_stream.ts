@@ -1,3 +1,4 @@
+import { assert } from "../../../core/base/assert.ts";
 import { probe } from "../../../core/base/probes.ts";
 import { ErrorCode, errorName } from "../../../core/model/error_code.ts";
 import { DiskFault, KafkaError } from "../../../core/model/errors.ts";
@@ -107,6 +108,8 @@ export class FollowerStream {
   /** The whole log must be durable (R1), and no fetch for it in flight. */
   attach(partition: FollowedPartition): void {
     const { epochs, index, leaderEpoch, logEndOffset: offset, logStartOffset, topicId } = partition;
+    assert(partition.durableOffset === offset, "attached before it is durable", partition.durableOffset, offset); // R1
+    assert(!this.#byPartition.has(partition), "a partition is attached twice", topicId, index); // R2
     const handle = this.#nextHandle++;
     const streamed: Streamed = {
       handle,
@@ -195,7 +198,8 @@ export class FollowerStream {
   }
 
   #append(streamed: Streamed, entry: StreamEntry, arrived: ArrivedFrame): void {
-    const { partition } = streamed;
+    const { handle, partition } = streamed;
+    assert(this.#byPartition.get(partition) === streamed, "records for a partition that has left", handle); // R2
     if (!isCurrent(streamed) || !tryTake(partition, entry, arrived)) return this.#handBack(streamed);
     streamed.endOffset = partition.logEndOffset;
     if (entry.recordBytes > 0) this.#options.took(partition, entry.recordBytes);
@@ -233,6 +237,8 @@ export class FollowerStream {
   }
 
   #takeRequest(isHeartbeat: boolean): Request {
+    const brokerEpoch = this.#options.brokerEpoch();
+    assert(brokerEpoch === this.#brokerEpoch, "a stream outlives its epoch", this.#brokerEpoch, brokerEpoch); // R3
     const acks: Request["acks"][number][] = [];
     for (const streamed of this.#moved) {
       if (!streamed.hasMoved) continue;
@@ -263,6 +269,7 @@ export class FollowerStream {
 
   #acknowledge(streamed: Streamed): Request["acks"][number] {
     const { durableOffset: offset, logStartOffset } = streamed.partition; // R1
+    assert(offset <= streamed.endOffset, "an ack beyond the appended records", offset, streamed.endOffset);
     if (offset > streamed.ackedOffset) streamed.isSlow = false;
     streamed.ackedOffset = offset;
     streamed.ackedLogStart = logStartOffset;

@@ -1,3 +1,4 @@
+import { assert } from "../../../core/base/assert.ts";
 import { probe } from "../../../core/base/probes.ts";
 import type { LeaderEpoch, MonotonicMs, Offset } from "../../../core/model/offsets.ts";
 import type { replicaStreamRequest } from "../../../core/wire/api/1002_replica_stream.ts";
@@ -55,6 +56,7 @@ export class LeaderStream implements FeedOwner {
   heardAtMs = -Infinity as MonotonicMs;
   freeBytes: number;
   readonly #options: LeaderStreamOptions;
+  readonly #windowBytes: number;
   readonly #rangeBytesMax: number;
   readonly #transit: TransitWindow;
   readonly #feeds = new Map<number, PartitionFeed>();
@@ -73,7 +75,7 @@ export class LeaderStream implements FeedOwner {
     this.brokerEpoch = first.replicaEpoch;
     this.#options = options;
     this.#rangeBytesMax = Math.min(first.partitionMaxBytes, windowBytes, FRAME_BYTES);
-    this.freeBytes = windowBytes;
+    this.freeBytes = this.#windowBytes = windowBytes;
     this.#transit = new TransitWindow(windowBytes);
   }
 
@@ -120,6 +122,7 @@ export class LeaderStream implements FeedOwner {
   close(): void {
     this.#cancelDelay?.();
     for (const handle of this.#feeds.keys()) this.#remove(handle);
+    assert(this.freeBytes === this.#windowBytes, "the window has leaked", this.freeBytes, this.#windowBytes); // S2
   }
 
   get #maySendRecords(): boolean {
@@ -193,6 +196,7 @@ export class LeaderStream implements FeedOwner {
     const feed = new PartitionFeed(this, handle, partition, offset as Offset);
     this.#feeds.set(handle, feed);
     this.#byPartition.set(partition, feed);
+    this.#assertFeeds();
     feed.acknowledge(offset as Offset, logStartOffset as Offset);
     this.moved(feed);
   }
@@ -216,6 +220,14 @@ export class LeaderStream implements FeedOwner {
       this.#changed = this.#changed.filter(({ isOpen }) => isOpen);
       this.#delayed = this.#delayed.filter(({ isOpen }) => isOpen);
     }
+    this.#assertFeeds();
+  }
+
+  /** S3 */
+  #assertFeeds(): void {
+    const { size } = this.#feeds;
+    assert(size === this.#byPartition.size, "a partition has two handles", size, this.#byPartition.size);
+    assert(this.#backlog.size <= size, "a closed feed is in the backlog", this.#backlog.size, size);
   }
 }
 

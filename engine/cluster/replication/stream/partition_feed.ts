@@ -1,3 +1,4 @@
+import { assert } from "../../../core/base/assert.ts";
 import { DiskFault, KafkaError } from "../../../core/model/errors.ts";
 import type { MonotonicMs, Offset } from "../../../core/model/offsets.ts";
 import type { Cancel } from "../../../io/clock.ts";
@@ -98,8 +99,13 @@ export class PartitionFeed implements FetchSource, PartitionWaiter {
     const highWatermark = (this.#sentHighWatermark = partition.highWatermark);
     const logStartOffset = (this.#sentLogStart = partition.log.logStartOffset);
     if (range !== null) {
+      const { endOffset } = range;
+      const { writtenOffset } = partition.log;
+      assert(endOffset > this.#sentOffset, "records are sent twice", endOffset, this.#sentOffset);
+      assert(endOffset <= writtenOffset, "records are sent before they are written", endOffset, writtenOffset);
+      assert(this.#owner.freeBytes > 0, "records are sent into a full window", this.#owner.freeBytes); // S2
       this.#sentRange = range;
-      this.#sentOffset = range.endOffset;
+      this.#sentOffset = endOffset;
       this.#unacked.push(range);
       this.#owner.freeBytes -= range.length;
     }
@@ -108,6 +114,8 @@ export class PartitionFeed implements FetchSource, PartitionWaiter {
 
   acknowledge(offset: Offset, logStartOffset: Offset): void {
     const { brokerEpoch, brokerId } = this.#owner;
+    assert(this.partition.leadership === this.#leadership, "an ack for another leadership", brokerId); // S1
+    assert(offset <= this.#sentOffset, "an ack for records that were not sent", offset, this.#sentOffset); // S1
     this.#release(offset);
     this.partition.fetchedBy({ source: this, brokerId, brokerEpoch, offset, logStartOffset });
   }

@@ -1,3 +1,4 @@
+import { assert } from "../../../core/base/assert.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
 import type { Disk } from "../../../io/disk.ts";
 import type { Successor } from "../../../storage/partition/partition.ts";
@@ -29,9 +30,9 @@ export class StreamLane {
     if (this.#stream === null && this.#options.clock.monotonicMs() >= this.#connectAtMs) void this.#connect();
   }
 
-  /** The lane must be working. */
   follow(partition: FollowedPartition): void {
-    this.#stream!.attach(partition);
+    assert(this.#stream !== null && this.isWorking, "a partition enters a lane that does not work");
+    this.#stream.attach(partition);
   }
 
   isStalled(disk: Disk): boolean {
@@ -57,6 +58,7 @@ export class StreamLane {
     try {
       const client = await connect("stream");
       if (this.#isStopped) return client.close();
+      assert(this.#stream === null, "a lane opens a second stream", leaderId);
       this.#stream = new FollowerStream(client, {
         ...this.#owner,
         clock,

@@ -1,3 +1,5 @@
+import { assert } from "../../../core/base/assert.ts";
+
 const WINDOW_BYTES_MIN = 1 << 20;
 /** Covers the scheduling delays of two busy event loops. */
 const SLACK_MS = 10;
@@ -25,6 +27,7 @@ export class TransitWindow {
   }
 
   sent(bytes: number, nowMs: number): void {
+    assert(this.isOpen, "a large frame is sent into a full window", this.#transitBytes, this.#windowBytes);
     this.#frames.push({ bytes, sentAtMs: nowMs });
     this.#transitBytes += bytes;
   }
