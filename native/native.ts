@@ -102,9 +102,10 @@ export interface Native {
   residentNowait(fd: number, position: number, length: number): number;
   /**
    * Whether the whole range, which lies within the file, would be read without waiting for the disk:
-   * cachestat, else residentNowait, else mincore; undefined when none can tell.
+   * cachestat, else residentNowait, else mincore; undefined when none can tell. `isPassive`: without residentNowait,
+   * which may bring a missing page in so fast that it finds it.
    */
-  isResident(fd: number, position: number, length: number): boolean | undefined;
+  isResident(fd: number, position: number, length: number, isPassive?: boolean): boolean | undefined;
   /**
    * Maps the first `length` > 0 bytes, read only, shared. Unmap before the file is truncated, renamed
    * or deleted: a page beyond the end of the file kills the process when touched. Throws NativeError.

@@ -248,7 +248,7 @@ export class ShimNative {
     return this.#c.mr_resident_nowait(fd, position, length);
   }
 
-  isResident(fd: number, position: number, length: number): boolean | undefined {
+  isResident(fd: number, position: number, length: number, isPassive = false): boolean | undefined {
     if (length === 0) return true;
     if (this.capabilities.cachestat && PAGE_BYTES_KNOWN) {
       const pages = this.cachestat(fd, position, length);
@@ -257,10 +257,10 @@ export class ShimNative {
       if (pages > 0) {
         // It counts pages that are still being read: with a long range the last one tells.
         return pages >= pagesOf(position, length) &&
-          (length < BEING_READ_BYTES_MIN || this.residentNowait(fd, position + length - 1, 1) !== 0);
+          (isPassive || length < BEING_READ_BYTES_MIN || this.residentNowait(fd, position + length - 1, 1) !== 0);
       }
     }
-    let answer = this.residentNowait(fd, position, length);
+    let answer = isPassive ? -1 : this.residentNowait(fd, position, length);
     if (answer < 0) answer = this.#c.mr_resident_mapped(fd, position, length);
     if (answer >= 0) return answer === 1;
     if (isUnavailable(answer)) noteRefusal("mincore", errnoName(answer), COLD_READS_BLOCK);

@@ -53,6 +53,11 @@ const SMALL_SYNC_BYTES_MAX = 256 * 1024;
 /** Also the reads that one disk has in flight for its readers. */
 const LENT_BUFFERS_MAX = 8;
 
+/** Pages that were found cached count as cached for so long. A reader in order gets so much looked at in one call. */
+const SEEN_FOR_MS = 20;
+const SEEN_AHEAD_BYTES = 512 * 1024;
+const NOTHING_SEEN = { start: 0, end: 0, atMs: -Infinity };
+
 const NO_PACE = { bytes: 0, ms: -Infinity };
 
 /** What the files of one NodeDisk share. */
@@ -93,6 +98,7 @@ export class NodeDiskFile implements DiskFile {
   #writingBack: Promise<void> | null = null;
   /** How long the file was, and when: at its creation, or when room was last asked for. */
   #pace = NO_PACE;
+  #seen = NOTHING_SEEN;
 
   constructor(path: string, context: FileContext) {
     this.#context = context;
@@ -410,6 +416,18 @@ export class NodeDiskFile implements DiskFile {
   isResident(position: number, length: number): boolean {
     this.#checkOpen("read");
     return this.#context.native.isResident(this.#use(), position, length) ?? true;
+  }
+
+  hasEvicted(position: number, length: number, end: number): boolean {
+    this.#checkOpen("read");
+    const seen = this.#seen;
+    const nowMs = performance.now();
+    const isRecent = nowMs - seen.atMs < SEEN_FOR_MS && position >= seen.start && position <= seen.end + length;
+    if (isRecent && position + length <= seen.end) return false;
+    const upTo = Math.max(position + length, isRecent ? Math.min(end, position + SEEN_AHEAD_BYTES) : 0);
+    const isResident = this.#context.native.isResident(this.#use(), position, upTo - position, true) !== false;
+    this.#seen = isResident ? { start: position, end: upTo, atMs: nowMs } : NOTHING_SEEN;
+    return !isResident;
   }
 
   evict(start: number, end: number): void {

@@ -1,4 +1,4 @@
-import { RunScan, SCAN_FULL, SCAN_OK, SCAN_PARTIAL } from "../../../native/scan.ts";
+import { RunScan, SCAN_PARTIAL } from "../../../native/scan.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { Offset } from "../../core/model/offsets.ts";
@@ -102,15 +102,15 @@ export class BatchVerifier {
       this.#note(batchAt(scan, row, start), start + scan.position[row]! + scan.size[row]!);
     }
     this.position += scan.stoppedAt;
-    if (result === SCAN_OK || result === SCAN_FULL || this.isDamaged) return true;
+    // What has stopped the scan is judged by the next one, which starts there and tells the formats apart.
+    if (scan.count > 0) return true;
     const isCut = result === SCAN_PARTIAL && !isAll && this.position + scan.neededBytes <= this.#end.position;
-    if (isCut) this.#beginOpen(bytes.subarray(scan.stoppedAt));
+    if (isCut) this.#beginOpen(bytes);
     else this.#failChecksum();
     return false;
   }
 
   #beginOpen(bytes: Uint8Array): void {
-    if (bytes.length < BATCH_HEADER_BYTES) return;
     const header = headerAt(bytes, 0);
     if (header === null || (header.isLegacy && header.sizeBytes > LEGACY_BYTES_MAX)) return this.#failChecksum();
     if (header.isLegacy) {

@@ -67,6 +67,8 @@ export class TailedFile implements SegmentFile {
   }
 
   noteDamage(position: number, end: number): void {
+    // The eviction takes intact neighbours along, whose verification would meet this batch again.
+    if (this.verified.damagedAt === position) return;
     this.verified.damagedAt = position;
     if (!this.isClosed) this.#file.evict(position - (position % FOLIO_BYTES_MAX), end + FOLIO_BYTES_MAX);
   }
@@ -122,8 +124,16 @@ export class TailedFile implements SegmentFile {
   }
 
   readCached(target: Uint8Array, targetAt: number, length: number, position: number): number {
-    if (this.#verified?.covers(position, position + length) === false) this.#mayLoad(position, length);
     const stored = this.storedLength(position, length);
+    const end = this.#verified?.endFrom(position)?.position ?? position;
+    // A fast device may deliver a missing page before the read that does not wait has given up on it.
+    if (end < position + length) this.#mayLoad(position, length);
+    else if (
+      stored > 0 &&
+      this.#file.hasEvicted(position, stored, position + this.storedLength(position, end - position))
+    ) {
+      this.#missed(position - (position % PAGE_BYTES_MAX), length);
+    }
     const count = stored > 0 ? this.#file.readCached(target, targetAt, stored, position) : 0;
     if (count < stored) this.#missed(count < 0 ? position - (position % PAGE_BYTES_MAX) : position + count, length);
     return this.#withTail(target, targetAt, length, position, count);

@@ -211,6 +211,10 @@ export class SimulatedFile implements DiskFile {
     this.#inode().isCold = true;
   }
 
+  hasEvicted(): boolean {
+    return !this.isResident();
+  }
+
   isResident(): boolean {
     this.#checkOpen("read");
     return !this.#inode().isCold;

@@ -1,6 +1,6 @@
 /** The event loop of a serving broker does not wait for its disk. strace shows, and delays, the system calls. */
 import { afterEach, beforeEach, describe, expect, setDefaultTimeout, test } from "bun:test";
-import { mkdtempSync, readFileSync, readdirSync, rmSync } from "node:fs";
+import { closeSync, fsyncSync, mkdtempSync, openSync, readFileSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Client } from "../../../engine/cluster/client/client.ts";
@@ -8,9 +8,17 @@ import { produceRequest, produceResponse } from "../../../engine/core/wire/api/0
 import { fetchRequest, fetchResponse } from "../../../engine/core/wire/api/01_fetch.ts";
 import { metadataRequest, metadataResponse } from "../../../engine/core/wire/api/03_metadata.ts";
 import { createTopicsRequest, createTopicsResponse } from "../../../engine/core/wire/api/19_create_topics.ts";
+import { listOffsetsRequest, listOffsetsResponse } from "../../../engine/core/wire/api/02_list_offsets.ts";
+import {
+  incrementalAlterConfigsRequest,
+  incrementalAlterConfigsResponse,
+} from "../../../engine/core/wire/api/44_incremental_alter_configs.ts";
+import { replicaDigestsRequest, replicaDigestsResponse } from "../../../engine/core/wire/api/1001_replica_digests.ts";
+import { FADVISE_DONTNEED } from "../../../native/native.ts";
 import { batchOf, native, until } from "../../support/broker/harness.ts";
-import { deleteTopic } from "../../support/group/wire_groups.ts";
-import { Millrace, problemsIn } from "../../support/programs/millrace.ts";
+import { commit, deleteTopic, fetch as fetchOffsets, findGroup } from "../../support/group/wire_groups.ts";
+import { Millrace, millrace, problemsIn } from "../../support/programs/millrace.ts";
+import { REJECT, ShareMemberClient } from "../../support/share/wire_shares.ts";
 
 setDefaultTimeout(240_000);
 
@@ -45,9 +53,9 @@ describe.skipIf(!canRun)("the event loop", () => {
     rmSync(root, { recursive: true });
   });
 
-  async function start(properties: object) {
+  async function start(properties: object, wrapper: string[] = []) {
     const args = Object.entries({ ...BUSY, ...properties }).flatMap(([name, value]) => ["--set", `${name}=${value}`]);
-    broker = await Millrace.start({ dataDir: join(root, "data"), args });
+    broker = await Millrace.start({ dataDir: join(root, "data"), args, wrapper });
     const connect = () => Client.connect({ host: "127.0.0.1", port: broker.port, clientId: "test" });
     [producer, reader] = [await connect(), await connect()];
   }
@@ -65,6 +73,7 @@ describe.skipIf(!canRun)("the event loop", () => {
     );
     expect(created.topics[0]!.errorCode).toBe(0);
     for (let partition = 0; partition < numPartitions; partition++) await fetched(name, partition);
+    return created.topics[0]!.topicId;
   }
 
   async function produce(name: string, bytes: number, partitions = 1) {
@@ -80,6 +89,20 @@ describe.skipIf(!canRun)("the event loop", () => {
     const request = { maxWaitMs: 0, minBytes: 0, topics: [{ topic, partitions }], forgottenTopicsData: [] };
     return (await reader.call({ request: fetchRequest, response: fetchResponse }, request, 12)).responses[0]!
       .partitions[0]!;
+  }
+
+  /** Returns how many segments of the topic "old" still begin in the page cache. */
+  function evictAll() {
+    let count = 0;
+    const names = readdirSync(broker.dataDir, { recursive: true }) as string[];
+    for (const name of names.filter((each) => each.endsWith(".log"))) {
+      const fd = openSync(join(broker.dataDir, name), "r");
+      fsyncSync(fd);
+      native.fadvise(fd, 0, 0, FADVISE_DONTNEED);
+      if (name.startsWith("old-0") && native.isResident(fd, 0, 1, true) === true) count++;
+      closeSync(fd);
+    }
+    return count;
   }
 
   const has = (partition: string, name: string) => readdirSync(join(broker.dataDir, partition)).includes(name);
@@ -156,6 +179,92 @@ describe.skipIf(!canRun)("the event loop", () => {
       readFileSync(`/proc/${broker.pid}/task/${id}/comm`, "utf8"),
     );
     expect(names.filter((name) => name === "io\n").length).toBe(3);
+  });
+
+  test("reads nothing itself for any request whose records have left the page cache", async () => {
+    const properties = {
+      "num.io.threads": 3,
+      "offsets.topic.num.partitions": 1,
+      "offsets.topic.segment.bytes": MIB,
+      "share.coordinator.state.topic.num.partitions": 1,
+      "log.cleaner.enable": false,
+    };
+    await start(properties);
+    const upgrade = ["features", "upgrade", "--feature", "share.version=2", "-b", broker.address];
+    expect((await millrace(upgrade)).stderr).toBe("");
+    const topicId = await create("old", 1);
+    await create("letters", 1, { "errors.deadletterqueue.group.enable": true });
+    for (let round = 0; round < 12; round++) await produce("old", 300_000);
+    const configs = Object.entries({
+      "share.auto.offset.reset": "earliest",
+      "errors.deadletterqueue.topic.name": "letters",
+      "errors.deadletterqueue.copy.record.enable": "true",
+    }).map(([name, value]) => ({ name, value, configOperation: 0 }));
+    const altered = await producer.call(
+      { request: incrementalAlterConfigsRequest, response: incrementalAlterConfigsResponse },
+      { resources: [{ resourceType: 32, resourceName: "queue", configs }], validateOnly: false },
+    );
+    expect(altered.responses[0]!.errorMessage).toBeNull();
+    await findGroup(producer, "readers");
+    await until(async () => (await commit(producer, "readers", "old", { 0: 7 }))[0] === 0, "an offset is committed");
+    const metadata = "m".repeat(4_000);
+    while (
+      readdirSync(join(broker.dataDir, "__consumer_offsets-0")).filter((name) => name.endsWith(".log")).length < 2
+    ) {
+      await commit(producer, "readers", "old", { 0: 7 }, { metadata });
+    }
+    await new ShareMemberClient(reader, "queue", "first").join("old");
+    producer.close();
+    reader.close();
+    await broker.stop();
+
+    evictAll();
+    await start(properties, ["strace", "-D", "-f", "-y", "-e", "trace=pread64", "-o", join(root, "from-start")]);
+    const listed = async (timestamp: number) => {
+      const request = { replicaId: -1, topics: [{ name: "old", partitions: [{ partitionIndex: 0, timestamp }] }] };
+      const { topics } = await reader.call({ request: listOffsetsRequest, response: listOffsetsResponse }, request);
+      return topics[0]!.partitions[0]!.offset;
+    };
+    const member = new ShareMemberClient(reader, "queue", "second");
+    const requests: Record<string, () => Promise<unknown>> = {
+      OffsetFetch: () => until(async () => (await fetchOffsets(reader, "readers", "old", [0]))[0] === 7, "it loads"),
+      Fetch: async () => expect((await fetched("old")).records!.length).toBe(MIB),
+      "ListOffsets by time": async () => expect(await listed(1)).toBe(0),
+      "ListOffsets of the largest time": async () => expect(await listed(-3)).toBeGreaterThan(0),
+      ShareFetch: async () => {
+        await member.join("old");
+        const [got] = await member.fetch(topicId, { 0: [] }, { maxWaitMs: 60_000 });
+        expect(got!.offsets[0]).toBe(0);
+      },
+      "a dead letter": async () => {
+        await member.fetch(topicId, { 0: [[0, 0, REJECT]] }, { maxRecords: 0 });
+        await until(async () => (await fetched("letters")).records!.length > 300_000, "the letter is written");
+      },
+      ReplicaDigests: async () => {
+        const request = { topic: "old", topicId, partition: 0, from: 0, to: 12, perRecord: false };
+        const digests = await reader.call(
+          { request: replicaDigestsRequest, response: replicaDigestsResponse },
+          request,
+        );
+        expect([digests.errorCode, digests.nextOffset]).toEqual([0, 12]);
+      },
+    };
+    const reads = () => readFileSync(join(root, "from-start"), "utf8").split("\n");
+    // The loop still opens a log, for which it reads the last batch of each segment.
+    const isOfOpening = /offsets.*, 10\d{5}\) = /;
+    const ofRecords = (lines: string[]) =>
+      lines.filter((line) => /(old-0\/\d+|offsets-0\/0{20})\.log/.test(line) && !isOfOpening.test(line));
+    for (const [name, ask] of Object.entries(requests)) {
+      const before = name === "OffsetFetch" ? 0 : reads().length - 1;
+      if (before > 0) await until(() => evictAll() === 0, "the old records are evicted");
+      await ask();
+      const lines = ofRecords(reads().slice(before));
+      const ofLoop = lines.filter((line) => line.startsWith(`${broker.pid} `));
+      expect({ name, ofLoop }).toEqual({ name, ofLoop: [] });
+      // The others may get their pages from a fast device by reads that do not wait.
+      if (name === "Fetch" || name === "ShareFetch") expect(lines.length).toBeGreaterThan(0);
+      expect(await listed(-1)).toBe(12);
+    }
   });
 
   test("by default answers Metadata and cached fetches while every call takes a second", async () => {

@@ -213,7 +213,7 @@ export class SharePartition {
     // Records may have been deleted that somebody was still to have.
     inFlight.advanceTo(partition.log.logStartOffset);
     const plan = new LogCursor(partition, inFlight.nextFetchOffset, this.isolation, "leader").locate(maxBytes, true);
-    return plan.pending?.source === "disk" ? Infinity : plan.byteCount;
+    return plan.errorCode !== ErrorCode.NONE || plan.pending?.source === "disk" ? Infinity : plan.byteCount;
   }
 
   take(taking: Taking): TakeOutcome {

@@ -1,0 +1,200 @@
+/** What a real page cache has lost is verified before a consumer gets it, whoever has brought it back. */
+import { afterEach, beforeEach, describe, expect, spyOn, test } from "bun:test";
+import { closeSync, fstatSync, fsyncSync, openSync, readFileSync, writeSync } from "node:fs";
+import type { Client } from "../../../../engine/cluster/client/client.ts";
+import { incrementalAlterConfigs } from "../../../../engine/cluster/store/metadata_changes.ts";
+import type { Uuid } from "../../../../engine/core/base/uuid.ts";
+import { batchesIn, recordsOfBatch } from "../../../../engine/core/model/batch_run.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
+import type { Offset, TimestampMs } from "../../../../engine/core/model/offsets.ts";
+import { fetchRequest, fetchResponse } from "../../../../engine/core/wire/api/01_fetch.ts";
+import { LeapingClock } from "../../../../engine/io/leaping_clock.ts";
+import { NodeDiskFile } from "../../../../engine/io/system/disk_node_file.ts";
+import { SENDABLE_RANGES } from "../../../../engine/storage/read/verify_range.ts";
+import { TailedFile } from "../../../../engine/storage/segment/segment_file.ts";
+import { VERIFIED_FOR_MS } from "../../../../engine/storage/segment/verified_bytes.ts";
+import { FADVISE_DONTNEED } from "../../../../native/native.ts";
+import { batchOf, codecs, native, startTestBroker, until } from "../../../support/broker/harness.ts";
+import type { TestBroker } from "../../../support/broker/harness.ts";
+import { createTopic, findGroup } from "../../../support/group/wire_groups.ts";
+import { ShareMemberClient } from "../../../support/share/wire_shares.ts";
+
+const COUNT = 100;
+const BAD = 50;
+const PROPERTIES = { "share.coordinator.state.topic.num.partitions": "1", "offsets.topic.num.partitions": "1" };
+
+let clock: LeapingClock;
+let running: TestBroker;
+let client: Client;
+let topicId: Uuid;
+
+async function start(properties: Record<string, string> = {}, dir?: string): Promise<void> {
+  running = await startTestBroker({ clock, properties: { ...PROPERTIES, ...properties }, ...(dir && { dir }) });
+  client = await running.connect();
+}
+
+beforeEach(async () => {
+  clock = new LeapingClock();
+  await start();
+  topicId = await createTopic(client, "t", 1);
+});
+afterEach(async () => {
+  client.close();
+  await running.stop();
+});
+
+const partition = () => running.store.partitions.find("t", 0)!;
+const path = () => `${running.dir}/t-0/${"0".repeat(20)}.log`;
+const label = (offset: number) => `payment ${offset}: 1000 EUR`;
+const labels = (from: number, to: number) => Array.from({ length: to - from }, (_, index) => label(from + index));
+const labelOf = (value: string) => value.replace(/\.+$/, "");
+
+async function fill(valueBytes: number, count = COUNT): Promise<void> {
+  for (let offset = 0; offset < count; offset++) {
+    partition().append(
+      [batchOf([label(offset).padEnd(valueBytes, ".")], { timestamp: Date.now() + offset })],
+      "client",
+    );
+  }
+  await partition().log.flush();
+}
+
+async function evict(flips: boolean): Promise<void> {
+  const fd = openSync(path(), "r+");
+  if (flips) writeSync(fd, "9", readFileSync(fd).indexOf(label(BAD)) + label(BAD).indexOf("1000"));
+  fsyncSync(fd);
+  const pages = Array.from({ length: Math.ceil(fstatSync(fd).size / 4096) }, (_, page) => 4096 * page);
+  const isEvicted = () => !pages.some((position) => native.isResident(fd, position, 1, true));
+  await until(() => native.fadvise(fd, 0, 0, FADVISE_DONTNEED) === 0 && isEvicted(), "it is evicted");
+  closeSync(fd);
+}
+
+async function consume(from: number, to = COUNT, partitionMaxBytes = 1 << 20) {
+  const values: string[] = [];
+  while (from + values.length < to) {
+    const partitions = [{ partition: 0, fetchOffset: from + values.length, partitionMaxBytes }];
+    const request = { maxWaitMs: 0, minBytes: 0, topics: [{ topic: "t", partitions }], forgottenTopicsData: [] };
+    const { responses } = await client.call({ request: fetchRequest, response: fetchResponse }, request, 12);
+    const { errorCode, records } = responses[0]!.partitions[0]!;
+    if (errorCode !== 0) return { values, errorCode };
+    expect(records!.length).toBeGreaterThan(0);
+    for (const span of batchesIn(records!, 0, records!.length)) {
+      for (const { value } of recordsOfBatch(records!, span, 0 as Offset, codecs)) {
+        values.push(labelOf(Buffer.from(value!).toString()));
+      }
+    }
+  }
+  return { values, errorCode: 0 };
+}
+
+const STOPPED = { values: labels(0, BAD), errorCode: ErrorCode.CORRUPT_MESSAGE };
+const isReported = () => running.store.problems.list(10).problems.some(({ kind }) => kind === "log_damaged");
+
+describe.skipIf(!native.capabilities.threads).each([30, 20_000, 300_000])("records of %d bytes", (valueBytes) => {
+  test("a consumer stops at the bad one, which is reported, and may go on behind it", async () => {
+    await fill(valueBytes);
+    await evict(true);
+    expect(await consume(0)).toEqual(STOPPED);
+    expect(await consume(BAD + 1)).toEqual({ values: labels(BAD + 1, COUNT), errorCode: 0 });
+    await until(isReported, "the damage is a problem");
+    expect(await consume(0)).toEqual(STOPPED);
+  });
+
+  test("the readahead of an earlier consumer vouches for nothing", async () => {
+    await fill(valueBytes);
+    await evict(true);
+    await consume(BAD - 2, BAD - 1, 1);
+    readFileSync(path());
+    expect(await consume(BAD, BAD + 1, 1)).toEqual({ values: [], errorCode: ErrorCode.CORRUPT_MESSAGE });
+  });
+
+  test("nor a device that is so fast that a read which does not wait succeeds", async () => {
+    await fill(valueBytes);
+    await evict(true);
+    using reads = spyOn(NodeDiskFile.prototype, "readCached").mockImplementation(NodeDiskFile.prototype.read);
+    expect(await consume(BAD, BAD + 1, 1)).toEqual({ values: [], errorCode: ErrorCode.CORRUPT_MESSAGE });
+    expect(reads).toHaveBeenCalled();
+  });
+
+  test("nor does a lookup by time", async () => {
+    await fill(valueBytes);
+    await evict(true);
+    await partition().offsetForTimestamp(0 as TimestampMs, "uncommitted");
+    readFileSync(path());
+    expect(await consume(0)).toEqual(STOPPED);
+  });
+
+  test("nor another process that has read the file of an idle broker", async () => {
+    await fill(valueBytes);
+    await evict(true);
+    readFileSync(path());
+    clock.leap(VERIFIED_FOR_MS);
+    client.close();
+    client = await running.connect();
+    expect(await consume(0)).toEqual(STOPPED);
+  });
+
+  test("nor what is cached at a start, and it is reported without scrub passes", async () => {
+    await fill(valueBytes);
+    client.close();
+    await running.stop(true);
+    await evict(true);
+    readFileSync(path());
+    await start({ "log.scrub.interval.ms": "-1" }, running.dir);
+    expect(await consume(0)).toEqual(STOPPED);
+    await until(isReported, "the damage is a problem");
+  });
+
+  test("a share consumer stops there too", async () => {
+    const configs = [{ name: "share.auto.offset.reset", value: "earliest", configOperation: 0 }];
+    const group = { resourceType: 32, resourceName: "g", configs };
+    await incrementalAlterConfigs(running.store, [group], { validateOnly: false });
+    await fill(valueBytes);
+    await evict(true);
+    await until(async () => (await findGroup(client, "g")) === 0, "the group has a coordinator");
+    const member = new ShareMemberClient(client, "g", "m");
+    await member.join("t");
+    const values: string[] = [];
+    let errorCode = 0;
+    while (errorCode === 0 && values.length < COUNT) {
+      const [got] = await member.fetch(topicId, { 0: [] }, { maxWaitMs: 60_000 });
+      values.push(...got!.values.map(labelOf));
+      errorCode = got!.errorCode;
+    }
+    expect({ values, errorCode }).toEqual(STOPPED);
+  });
+
+  test("a range that is evicted while it waits for its socket is verified again", async () => {
+    await fill(valueBytes);
+    const range = partition().planRead(0 as Offset, 1 << 30, "uncommitted", true).ranges[0]!;
+    expect(SENDABLE_RANGES.isReady(range, 0, range.length)).toBe(true);
+    await evict(true);
+    expect(SENDABLE_RANGES.isReady(range, 0, range.length)).toBe(false);
+    await expect(SENDABLE_RANGES.load(range, range.length)).rejects.toThrow("is damaged at byte");
+  });
+});
+
+describe.skipIf(!native.capabilities.threads)("40 MB", () => {
+  const bytesOf = (calls: readonly (readonly [number, number, unknown])[]) =>
+    calls.reduce((sum, [, length]) => sum + length, 0);
+
+  test("that never left the page cache are not read", async () => {
+    await fill(100_000, 400);
+    using reads = spyOn(TailedFile.prototype, "readLater");
+    expect((await consume(0, 400)).values).toEqual(labels(0, 400));
+    expect(reads).not.toHaveBeenCalled();
+  });
+
+  test("on the disk are verified once for two consumers, and ahead of the first", async () => {
+    await fill(100_000, 400);
+    await evict(false);
+    using reads = spyOn(TailedFile.prototype, "readLater");
+    const { values } = await consume(0, 20);
+    const { verified } = partition().log.readableSegments[0]!.file;
+    await until(() => verified.covers(0, 5_000_000), "it has read ahead");
+    expect(bytesOf(reads.mock.calls)).toBeLessThan(10_000_000);
+    expect([...values, ...(await consume(20, 400)).values]).toEqual(labels(0, 400));
+    expect((await consume(0, 400)).values).toEqual(labels(0, 400));
+    expect(bytesOf(reads.mock.calls)).toBeLessThan(48_000_000);
+  });
+});
