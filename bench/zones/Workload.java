@@ -1,5 +1,5 @@
-import java.io.BufferedReader;
-import java.io.InputStreamReader;
+package zones;
+
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
@@ -9,6 +9,8 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
+import jvm.Latencies;
+import jvm.Request;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
@@ -16,14 +18,17 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
-/** Runs Kafka's clients for clients.ts. An input line is "start" with tab-separated settings, or a word of `main`. */
+/** Runs Kafka's clients for clients.ts. A request is "start" with settings, or another verb of `main`. */
 public class Workload {
   private static final long WAIT_MS_MAX = 90_000;
   /** Compressed loads cut their values from this, because one repeated value would compress to nearly nothing. */
   private static final byte[] EVENTS = jsonEvents(4 << 20);
 
-  private final Map<String, String> settings = new HashMap<>();
-  private final Map<String, Object> properties = new HashMap<>();
+  private static Workload load;
+
+  private final Request request;
+  private final Map<String, String> settings;
+  private final Map<String, Object> properties;
   private final List<Thread> threads = new ArrayList<>();
   private final Latencies acks = new Latencies();
   private final Latencies lightAcks = new Latencies();
@@ -39,42 +44,30 @@ public class Workload {
   private long beganAt;
 
   public static void main(String[] arguments) throws Exception {
-    // A load that has lost a thread would report a wrong rate.
-    Thread.setDefaultUncaughtExceptionHandler((thread, error) -> {
-      error.printStackTrace();
-      Runtime.getRuntime().halt(1);
-    });
-    var input = new BufferedReader(new InputStreamReader(System.in));
-    Workload load = null;
-    int replies = 0;
-    for (String line; (line = input.readLine()) != null; ) {
+    Request.serve(request -> {
       String reply = "ok";
-      switch (line) {
+      switch (request.verb()) {
         case "acknowledged" -> reply = load.acknowledged.toString();
         case "pause" -> load.paused = true;
         case "begin" -> load.begin();
         case "end" -> reply = load.end();
         default -> {
-          load = new Workload(line);
+          load = new Workload(request);
           load.start();
         }
       }
-      System.out.println("reply " + replies++ + " " + reply);
-    }
-    System.exit(0);
+      return reply;
+    });
   }
 
-  private Workload(String line) {
-    for (String word : line.split("\t")) {
-      String[] pair = word.split("=", 2);
-      if (pair.length < 2) continue;
-      if (pair[0].contains(".")) properties.put(pair[0], pair[1]);
-      else settings.put(pair[0], pair[1]);
-    }
+  private Workload(Request request) {
+    this.request = request;
+    settings = request.settings();
+    properties = request.properties();
   }
 
   private int number(String name, int fallback) {
-    return settings.containsKey(name) ? Integer.parseInt(settings.get(name)) : fallback;
+    return request.number(name, fallback);
   }
 
   /** A light producer has the first half of the partitions to itself, and the latency is its own. */
@@ -113,8 +106,8 @@ public class Workload {
       thread.join(WAIT_MS_MAX);
       if (thread.isAlive()) throw new TimeoutException("closing a client");
     }
-    return "{\"recordsPerSecond\":" + acks.count / seconds + ",\"errors\":" + errors
-        + (number("consumers", 0) > 0 ? ",\"consumedPerSecond\":" + arrivals.count / seconds : "")
+    return "{\"recordsPerSecond\":" + acks.count() / seconds + ",\"errors\":" + errors
+        + (number("consumers", 0) > 0 ? ",\"consumedPerSecond\":" + arrivals.count() / seconds : "")
         + (hasLight() ? lightAcks : acks).jsonFields("ack") + arrivals.jsonFields("endToEnd") + "}";
   }
 
@@ -249,23 +242,6 @@ public class Workload {
       dueAt += gapNanos;
       while (dueAt > System.nanoTime()) LockSupport.parkNanos(dueAt - System.nanoTime());
       return dueAt;
-    }
-  }
-
-  private static class Latencies {
-    private int[] micros = new int[1 << 16];
-    private int count;
-
-    synchronized void addSince(long nanos) {
-      if (count == micros.length) micros = Arrays.copyOf(micros, 2 * count);
-      micros[count++] = (int) ((System.nanoTime() - nanos) / 1000);
-    }
-
-    synchronized String jsonFields(String name) {
-      if (count == 0) return "";
-      Arrays.sort(micros, 0, count);
-      return ",\"" + name + "P50Ms\":" + micros[count / 2] / 1e3
-          + ",\"" + name + "P99Ms\":" + micros[(int) (count * 0.99)] / 1e3;
     }
   }
 }

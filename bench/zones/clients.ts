@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { certificatePath } from "../../test/support/certificates.ts";
 import { Program } from "../../test/support/programs/process.ts";
 import { TLS } from "../clients/tools.ts";
+import { jvmDriver } from "../jvm/driver.ts";
 import { TIMEOUT_MS } from "../nodes/trio.ts";
 import type { Row, Workload } from "./rows.ts";
 
@@ -34,14 +35,7 @@ export type Clients = Readonly<Record<Workload["client"], Client>>;
 
 /** All slices share one JVM, so that the clients stay warm. */
 export function javaClient(libs: string): Client {
-  const command = ["java", "-Xms1G", "-Xmx1G", "-XX:-UsePerfData", "-cp", `${libs}/*`];
-  let jvm: Program | undefined;
-  let requests = 0;
-  const ask = async (...words: readonly string[]): Promise<string> => {
-    jvm ??= Program.start([...command, join(import.meta.dir, "Workload.java")], { stdin: "pipe" });
-    jvm.write(`${words.join("\t")}\n`);
-    return (await jvm.waitFor(new RegExp(`^reply ${requests++} (.*)\n`, "m"), TIMEOUT_MS))[1]!;
-  };
+  const ask = jvmDriver({ source: join(import.meta.dir, "Workload.java"), libs, heapGib: 1, replyMsMax: TIMEOUT_MS });
   return async ({ isTls, path, workload: { partitions, recordBytes, settings } }, servers, topic) => {
     const job = [`bootstrap.servers=${servers}`, `topic=${topic}`, `partitions=${partitions}`, `size=${recordBytes}`];
     // The client's default buffers would limit every side to the same 256 KiB per round trip.
