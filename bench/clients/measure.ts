@@ -3,7 +3,7 @@ import { loopCpuSeconds, processCpuSeconds, touchMib } from "../load/machine.ts"
 import { PARTITIONS } from "./sides.ts";
 import type { Side } from "./sides.ts";
 import type { ClientRow, Sample } from "./table.ts";
-import { RECORD_BYTES, figureIn } from "./tools.ts";
+import { RECORD_BYTES, figureIn, recordsIn } from "./tools.ts";
 import type { ClientTool, Job } from "./tools.ts";
 import { inRounds } from "../pairs.ts";
 
@@ -65,7 +65,7 @@ async function takeSample(tool: ClientTool, job: Job, { pids }: Side): Promise<S
   const value = figureIn(output, tool);
   if ((await child.exited) !== 0 || Number.isNaN(value))
     throw new Error(`${tool.title} failed:\n${output.slice(-2_000)}`);
-  const gib = (job.records * RECORD_BYTES) / 2 ** 30;
+  const gib = (recordsIn(output, tool, job) * RECORD_BYTES) / 2 ** 30;
   return {
     value,
     cpuSecondsPerGib: (total(processCpuSeconds) - cpu) / gib,

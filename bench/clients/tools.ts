@@ -1,5 +1,5 @@
 /** Command lines and result patterns for the performance tools of Kafka and librdkafka. */
-import { copyFileSync, existsSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
+import { copyFileSync, existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { cacheDir } from "../load/native_build.ts";
 import { certificatePath } from "../../test/support/certificates.ts";
@@ -25,6 +25,10 @@ export interface ClientTool {
   /** The result is the last match, multiplied by `scale`. */
   readonly pattern: RegExp;
   readonly scale: number;
+  /** It reads what the first tool of its family wrote. */
+  readonly isConsumer?: true;
+  /** For a tool that runs for a fixed time, the last match is the number of its records. */
+  readonly recordsPattern?: RegExp;
   command(job: Job): readonly string[];
 }
 
@@ -79,15 +83,7 @@ export function clientTools({ jars, payloads, rdkafka }: Installed): ClientTool[
     "--num-records",
     String(records),
   ];
-  const rdkafkaJob = ({ records, servers, topic }: Job) => [
-    rdkafka!,
-    "-b",
-    servers,
-    "-t",
-    topic,
-    "-c",
-    String(records),
-  ];
+  const rdkafkaJob = ({ servers, topic }: Job) => [rdkafka!, "-b", servers, "-t", topic];
   const throughput = { unit: "MB/s", scale: MB_PER_RECORD } as const;
   const ofRdkafka = { ...throughput, family: "rdkafka", pattern: /([\d.]+) msgs\/s/g };
   const tools: ClientTool[] = [
@@ -111,6 +107,7 @@ export function clientTools({ jars, payloads, rdkafka }: Installed): ClientTool[
       name: "java-consumer",
       family: "java",
       title: "kafka-consumer-perf-test",
+      isConsumer: true,
       pattern: /, ([\d.]+)\s*$/gm, // without the rebalance
       command: (job) => [...java("ConsumerPerformance"), ...javaJob(job)],
     },
@@ -135,17 +132,31 @@ export function clientTools({ jars, payloads, rdkafka }: Installed): ClientTool[
       name: "rdkafka-producer",
       title: "rdkafka_performance -P",
       // The tool sets linger.ms to 1000; 5 is the library's default.
-      command: (job) => [...rdkafkaJob(job), "-P", "-s", String(RECORD_BYTES), "-X", "linger.ms=5"],
+      command: (job) => [
+        ...rdkafkaJob(job),
+        "-P",
+        "-c",
+        String(job.records),
+        "-s",
+        String(RECORD_BYTES),
+        "-X",
+        "linger.ms=5",
+      ],
     },
     {
       ...ofRdkafka,
       name: "rdkafka-consumer",
       title: "rdkafka_performance -C",
+      isConsumer: true,
+      recordsPattern: /(\d+) messages \(\d+ bytes\) consumed/g,
       command: (job) => [
         ...rdkafkaJob(job),
         "-C",
         "-o",
         "beginning",
+        // A fetch at the end of all partitions would delay rewind.h by the default of 500 ms.
+        "-X",
+        "fetch.wait.max.ms=1",
         ...Array.from({ length: job.partitions }, (_, partition) => ["-p", String(partition)]).flat(),
       ],
     },
@@ -154,6 +165,15 @@ export function clientTools({ jars, payloads, rdkafka }: Installed): ClientTool[
   tools.push(variant(producer, "tls", "TLS", TLS), variant(consumer, "tls", "TLS", TLS));
   tools.push(variant(producer, "zstd", "zstd", ["compression.type=zstd"]));
   return tools.filter(({ family }) => family !== "rdkafka" || rdkafka !== null);
+}
+
+/** The named tools, and the producers that their consumers need. Without names, all. */
+export function chooseTools(tools: readonly ClientTool[], names: readonly string[]): ClientTool[] {
+  const named = tools.filter(({ name }) => names.length === 0 || names.includes(name));
+  const producers = named.flatMap((tool) =>
+    tool.isConsumer === true ? tools.find(({ family }) => family === tool.family)! : [],
+  );
+  return tools.filter((tool) => named.includes(tool) || producers.includes(tool));
 }
 
 /** With --record-size instead, the producer spends most of its time on random bytes. */
@@ -168,7 +188,8 @@ const EXAMPLE = "/usr/share/doc/librdkafka-dev/examples/rdkafka_performance.c";
 
 /** Compiles the example in Debian's librdkafka-dev. Returns null if the example or a C compiler is missing. */
 export function rdkafkaPerformance(): string | null {
-  const folder = join(cacheDir(), "rdkafka_performance");
+  const rewind = join(import.meta.dir, "rewind.h");
+  const folder = join(cacheDir(), `rdkafka_performance-${Bun.hash(readFileSync(rewind)).toString(16)}`);
   const program = join(folder, "rdkafka_performance");
   if (existsSync(program)) return program;
   if (!existsSync(EXAMPLE) || Bun.which("cc") === null) return null;
@@ -178,7 +199,7 @@ export function rdkafkaPerformance(): string | null {
   for (const name of ["rd.h", "rdtime.h"]) copyFileSync(join(import.meta.dir, "rd.h"), join(folder, "src", name));
   const source = join(folder, "examples/rdkafka_performance.c");
   copyFileSync(EXAMPLE, source);
-  const include = ["-I", join(folder, "src"), "-I", "/usr/include/librdkafka"];
+  const include = ["-I", join(folder, "src"), "-I", "/usr/include/librdkafka", "-include", rewind];
   const result = Bun.spawnSync(["cc", "-O2", "-w", ...include, "-o", `${program}.new`, source, "-lrdkafka", "-lm"]);
   if (!result.success) throw new Error(`rdkafka_performance: ${result.stderr.toString()}`);
   renameSync(`${program}.new`, program);
@@ -187,5 +208,14 @@ export function rdkafkaPerformance(): string | null {
 
 /** NaN if the tool printed no result. */
 export function figureIn(output: string, { pattern, scale }: ClientTool): number {
-  return Number([...output.matchAll(pattern)].at(-1)?.[1] ?? Number.NaN) * scale;
+  return lastNumber(output, pattern) * scale;
+}
+
+/** How many records the tool sent or read. */
+export function recordsIn(output: string, { recordsPattern }: ClientTool, job: Job): number {
+  return recordsPattern === undefined ? job.records : lastNumber(output, recordsPattern);
+}
+
+function lastNumber(output: string, pattern: RegExp): number {
+  return Number([...output.matchAll(pattern)].at(-1)?.[1] ?? Number.NaN);
 }

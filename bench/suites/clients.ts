@@ -5,7 +5,7 @@ import { measureClients } from "../clients/measure.ts";
 import { startSides } from "../clients/sides.ts";
 import { clientsTable } from "../clients/table.ts";
 import type { ClientRow } from "../clients/table.ts";
-import { TOOL_NAMES, clientTools, payloadFile, rdkafkaPerformance } from "../clients/tools.ts";
+import { TOOL_NAMES, chooseTools, clientTools, payloadFile, rdkafkaPerformance } from "../clients/tools.ts";
 import { useSameCongestionControl } from "../load/congestion.ts";
 import { machineFacts, machineLine } from "../load/machine.ts";
 import { kafkaLibrary, newDir, otherEntryOf } from "../load/targets.ts";
@@ -14,6 +14,7 @@ import { render, store } from "../release/publish.ts";
 import { RESULTS, currentData } from "../release/results.ts";
 
 const USAGE = `bun bench/run.ts clients [CLIENT...] [options]      clients: ${TOOL_NAMES.join(" ")}; without any, all
+  A consumer reads what the producer of its kind wrote, so that one runs too.
   --nodes N          1, or 3 with replication factor 3; may be repeated (default: both)
   --rounds N         rounds that count (default 10), after --warm-rounds N (default 2)
   --records N        of 1 KiB, in each run (default 1000000 on one node, 400000 on three)
@@ -53,7 +54,7 @@ const rdkafka = rdkafkaPerformance();
 useSameCongestionControl(tell);
 if (rdkafka === null) tell("without rdkafka_performance: it needs librdkafka-dev (apt-get) and a C compiler");
 const allTools = clientTools({ jars, rdkafka, payloads: payloadFile(newDir(null, "payloads")) });
-const tools = allTools.filter(({ name }) => names.length === 0 || names.includes(name));
+const tools = chooseTools(allTools, names);
 const properties = Object.fromEntries(flags.set.map((pair) => pair.split(/=(.*)/, 2) as [string, string]));
 
 const rows: ClientRow[] = [];

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { clientTools, figureIn } from "../../../../bench/clients/tools.ts";
+import { chooseTools, clientTools, figureIn, recordsIn } from "../../../../bench/clients/tools.ts";
 
 /** The last lines of what each printed, Kafka 4.3.1 and librdkafka 2.0.2. */
 const PRINTED: Readonly<Record<string, readonly [string, number]>> = {
@@ -26,4 +26,20 @@ test("results are found in what the clients' tools print", () => {
     expect(figureIn(output, tools.find((tool) => tool.title === title)!), title).toBe(figure);
   }
   expect(figureIn("nothing", tools[0]!)).toBeNaN();
+});
+
+const TOOLS = clientTools({ jars: "*", rdkafka: "rdkafka_performance", payloads: "payloads" });
+
+test("a consumer brings its producer", () => {
+  const chosen = (...names: string[]): string[] => chooseTools(TOOLS, names).map(({ name }) => name);
+  expect(chosen("rdkafka-consumer")).toEqual(["rdkafka-producer", "rdkafka-consumer"]);
+  expect(chosen("tls-consumer", "java-latency")).toEqual(["java-latency", "tls-producer", "tls-consumer"]);
+  expect(chosen()).toHaveLength(TOOLS.length);
+});
+
+test("a tool that runs for a fixed time says how many records it read", () => {
+  const [producer, consumer] = chooseTools(TOOLS, ["rdkafka-consumer"]);
+  const job = { servers: "", topic: "", partitions: 1, records: 7 };
+  const output = "% 5 messages (5120 bytes) consumed in 1000ms\n% 30 messages (30720 bytes) consumed in 5001ms\n";
+  expect([recordsIn(output, producer!, job), recordsIn(output, consumer!, job)]).toEqual([7, 30]);
 });
