@@ -5,6 +5,7 @@ const SUITES: Readonly<Record<string, string>> = {
   release: "everything that the manual shows: raw data, tables and charts",
   zones: "clusters with a round trip or on cloud volumes, under Java and librdkafka clients, beside Kafka",
   clients: "Kafka's perf tests and rdkafka_performance on loopback, beside Kafka",
+  reads: "broker CPU time for many consumers, transactions, compaction, share groups and cold reads, beside Kafka",
   load: "one broker under the C load generator, beside baselines, Kafka or another checkout",
   "single-node": "the published scenarios of load, with one warm Kafka for all",
   sick: "the wait for an ack when one machine of three is killed, off or slow",

@@ -2,14 +2,13 @@
  * Do readers move the tail of a hot producer? Slices in turn: the producer alone, and beside consumers that read as
  * fast as they can, either a log that is not in the page cache (evicted before each slice), or one that is.
  */
-import { readdirSync } from "node:fs";
-import { join } from "node:path";
 import { createTopic, deleteTopic } from "./admin.ts";
 import { BrokerPool, KAFKA_WARMUP_MS } from "./broker_pool.ts";
 import { type Goal, lineOf } from "./lines.ts";
 import { touchMemory } from "./machine.ts";
 import { reasonToThrowOut, withCalmestRounds } from "./measurement.ts";
 import type { Measured, RejectRule, Slice } from "./measurement.ts";
+import { evictPartition } from "./evict.ts";
 import { buildProgram } from "./native_build.ts";
 import { measureWith } from "./generator.ts";
 import { BROKER_PROPERTIES, DISTURBED, NOT_WARM, type RunOptions } from "./network_run.ts";
@@ -115,14 +114,6 @@ function readersCommand(broker: Target, { readers }: Beside, size: Size): string
   ];
 }
 
-function evictStored(dir: string): void {
-  const files = (readdirSync(dir, { recursive: true }) as string[])
-    .filter((name) => /(^|\/)stored-0\/.*\.log$/.test(name))
-    .map((name) => join(dir, name));
-  const result = Bun.spawnSync([buildProgram("evict"), ...files]);
-  if (!result.success) throw new Error(`evicting: ${result.stderr.toString()}`);
-}
-
 async function fill(broker: Target, batches: number): Promise<void> {
   const retention = { "retention.bytes": String(2 ** 28), "segment.bytes": String(2 ** 27) };
   await createTopic(broker.port, { name: "hot", partitions: 1, configs: retention });
@@ -135,7 +126,7 @@ async function fill(broker: Target, batches: number): Promise<void> {
 
 async function takeRound(broker: Target, beside: Beside, size: Size): Promise<Round> {
   const alone = await measureWith(hotCommand(broker, beside, size));
-  if (beside.isCold) evictStored(broker.dir);
+  if (beside.isCold) evictPartition(broker.dir, "stored-0");
   const [loaded, readers] = await Promise.all([
     measureWith(hotCommand(broker, beside, size)),
     measureWith(readersCommand(broker, beside, size)),

@@ -61,7 +61,7 @@ const dirs = new Set<string>();
 const children = new Set<Subprocess>();
 
 /** A run that fails or is interrupted leaves neither processes nor data directories behind. */
-function cleanUp(): void {
+export function cleanUp(): void {
   for (const child of children) if (child.exitCode === null) child.kill("SIGKILL");
   for (const dir of dirs) rmSync(dir, { recursive: true, force: true });
 }

@@ -1,5 +1,6 @@
 /** What a release measures, and where the manual shows it. */
 import type { ClientRow } from "../clients/table.ts";
+import { readsTable } from "../reads/table.ts";
 import { markdownTable } from "../table.ts";
 import type { Table } from "../table.ts";
 import { clientsSummary } from "./client_tables.ts";
@@ -70,7 +71,8 @@ export const SINGLE_NODE: PlannedMeasurement = {
 export const PLAN: readonly PlannedMeasurement[] = [
   plan("zones", 26, ZONES, KAFKA, zonesTable),
   plan("volumes", 30, VOLUMES, DETAILS, volumesTable),
-  plan("clients", 12, "clients --nodes 1 --records 500000 --rounds 6", KAFKA, clientsText),
+  plan("clients", 14, "clients --nodes 1 --records 500000 --rounds 6", KAFKA, clientsText),
+  plan("reads", 10, "reads --vs kafka --pairs 3", KAFKA, readsTable),
   SINGLE_NODE,
   plan("failures", 22, "sick --vs kafka", "docs/performance/failures.md", failuresTable),
   plan("brokers", 25, LIMITED, DETAILS, zonesTable),

@@ -15,7 +15,7 @@ test("lists each program in suites/, among them all that a release runs", async 
   expect(listed).toEqual(expect.arrayContaining(PLAN.map(({ command }) => command[0])));
 });
 
-test.each(["zones", "release", "load"])("passes --help to the suite %s", async (suite) => {
+test.each(["zones", "release", "load", "reads"])("passes --help to the suite %s", async (suite) => {
   const { code, stdout } = await bench(suite, "--help");
   expect(code).toBe(0);
   expect(stdout).toStartWith(`bun bench/run.ts ${suite} `);
@@ -26,6 +26,8 @@ test.each([
   [["release", "--only", "zone"], "--only zone: choose from zones,"],
   [["release", "--quick"], "say where to write with --to DIR"],
   [["release", "--fast"], "--fast"],
+  [["reads", "--only", "tail,tails"], "--only tails: no such row"],
+  [["reads", "--pairs", "0"], "--pairs 0: write a positive whole number"],
 ])("refuses %j", async (words, reason) => {
   const { code, stderr } = await bench(...words);
   expect(code).toBe(2);
