@@ -85,6 +85,8 @@ export class SimulatedDisk implements Disk, SimulatedHost {
   whileWorking: ((kind: ThreadCall) => Promise<void> | null) | null = null;
   /** With it, threads scan requests and frames of any size. */
   whileScanning: (() => Promise<void> | null) | null = null;
+  /** Resolves when a read of a cold file that begins now, off the loop, has its bytes. Absent: at once. */
+  whileReadingCold: (() => Promise<void>) | null = null;
   hasThreads = false;
   /** Syncs begun now wait for `releaseSyncs`. */
   holdSyncs = false;

@@ -42,6 +42,7 @@ export interface SimulatedHost {
   /** Passes a sync point and makes the changes up to `upTo` durable. */
   syncInode(inode: SimulatedInode, path: string, upTo: number): void;
   whenSyncMayEnd(work: VolumeWork): Promise<void>;
+  readonly whileReadingCold: (() => Promise<void>) | null;
   /** On a limited volume, transfers one step at a time until `nextStep` has none. */
   inWriteBackTurn(nextStep: () => VolumeWork | null): Promise<void>;
   soon<Result>(kind: ThreadCall, call: () => Result): Soon<Result>;
@@ -224,7 +225,7 @@ export class SimulatedFile implements DiskFile {
     this.#checkOpen("read");
     const inode = this.#pin();
     try {
-      await Promise.resolve();
+      await (inode.isCold ? this.#disk.whileReadingCold?.() : undefined);
       this.#disk.checkRead(this.#path, position, length);
       inode.isCold = false;
     } finally {
