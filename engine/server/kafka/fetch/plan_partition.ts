@@ -46,8 +46,10 @@ export function planPartition(
   const { asked } = fetched;
   const partition = find(terms, fetched, look.hasOpened);
   if (!isAllowed(terms, fetched, partition)) return failed(fetched, ErrorCode.TOPIC_AUTHORIZATION_FAILED, null);
-  if (partition === undefined)
-    return failed(fetched, look.hasOpened ? whyAbsent(terms, fetched) : ErrorCode.NONE, null);
+  if (partition === undefined) {
+    const mayOpen = !look.hasOpened && isAssignedHere(terms, fetched);
+    return failed(fetched, mayOpen ? ErrorCode.NONE : whyAbsent(terms, fetched), null);
+  }
   const errorCode = refusalOf(terms, partition, asked);
   if (errorCode !== ErrorCode.NONE) return failed(fetched, errorCode, partition);
   if (look.unreadable?.has(fetched) === true) return failed(fetched, ErrorCode.KAFKA_STORAGE_ERROR, partition);
@@ -107,6 +109,11 @@ function isAllowed(terms: FetchTerms, fetched: FetchPartition, partition: Partit
   if (replicaId === DEBUGGING_REPLICA_ID && rights.allow(ACT_IN_CLUSTER)) return true;
   const name = partition?.topic ?? (usesTopicIds ? topicOf(call, fetched)?.name : fetched.topic);
   return name === undefined || rights.allow(READ_TOPIC, name);
+}
+
+/** No other is worth waiting for, and a fetch whose time is up must still tell why it is absent. */
+function isAssignedHere({ call }: FetchTerms, fetched: FetchPartition): boolean {
+  return topicOf(call, fetched)?.partitions[fetched.index]?.replicas.includes(call.services.store.nodeId) === true;
 }
 
 function whyAbsent({ call, usesTopicIds }: FetchTerms, fetched: FetchPartition): ErrorCode {

@@ -209,6 +209,16 @@ describe("a fetch that takes several turns", () => {
   });
 });
 
+test("a fetch whose time is up before a log is open tells which partitions do not exist", () => {
+  const { responses, rig, send } = start({ ...PLAIN, hasClosedLog: true });
+  send({}, [2, 7]);
+  rig.time.advance(MAX_WAIT_MS);
+  const codes = responses()
+    .flat()
+    .map(({ errorCode }) => errorCode);
+  expect(codes).toEqual([ErrorCode.NONE, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]);
+});
+
 test("a fetch gets a storage error for a partition that the disk fails to load, and the other records", () => {
   const { produce, responses, rig, send } = start();
   produce(0, 1);
