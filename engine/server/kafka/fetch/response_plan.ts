@@ -31,6 +31,8 @@ export class ResponsePlan implements Findings {
   readonly #terms: FetchTerms;
   readonly #options: PlanOptions;
   #isUrgent: boolean;
+  /** The records so far leave no room for a partition's next batch, and waiting would not make any. */
+  #isFull = false;
   #byteCount = 0;
   #bytesLeft: number;
   #partitionsLeft: number;
@@ -47,7 +49,8 @@ export class ResponsePlan implements Findings {
   get isDue(): boolean {
     const { context, minBytes } = this.#terms;
     const asksForNothing = this.planned.length === 0 && context.session === null;
-    return this.#isUrgent || asksForNothing || this.#partitionsLeft <= 0 || this.#byteCount >= minBytes;
+    const hasEnough = this.#isFull || this.#partitionsLeft <= 0 || this.#byteCount >= minBytes;
+    return this.#isUrgent || asksForNothing || hasEnough;
   }
 
   /** Plans the next partitions. Returns the index in `planned` at which they begin. */
@@ -92,6 +95,7 @@ export class ResponsePlan implements Findings {
       : count;
     if (taken > 0) this.#partitionsLeft--;
     this.#bytesLeft = this.#partitionsLeft > 0 ? Math.max(0, this.#bytesLeft - taken) : 0;
+    this.#isFull ||= this.#byteCount > 0 && count === 0 && source === undefined && this.#isBehind(one);
     this.#byteCount += count;
     this.#isUrgent ||= isUrgent(one);
     this.hasOutcome ||= count > 0 || isUrgent(one);
@@ -110,14 +114,21 @@ export class ResponsePlan implements Findings {
     partition!.fetchedBy({ source: fetched, brokerId: replicaId, brokerEpoch, offset, logStartOffset });
   }
 
+  /** Whether the partition has records that this reader may see. */
+  #isBehind({ fetched, partition, plan }: Planned): boolean {
+    if (plan === null) return false;
+    const { isolation } = this.#terms;
+    const ofConsumer = isolation === "committed" ? plan.lastStableOffset : plan.highWatermark;
+    return fetched.asked.fetchOffset < (isolation === "written" ? partition!.log.writtenOffset : ofConsumer);
+  }
+
   /** One without news is not looked at again before its partition moves. */
   #rests(planned: Planned): boolean {
-    const { context, isolation, replicaId } = this.#terms;
+    const { context, replicaId } = this.#terms;
     const { fetched, partition, plan } = planned;
     if (plan === null || hasNews(planned)) return false;
-    const ofConsumer = isolation === "committed" ? plan.lastStableOffset : plan.highWatermark;
     // Before the end, a limit of the request was in the way.
-    if (fetched.asked.fetchOffset < (isolation === "written" ? partition!.log.writtenOffset : ofConsumer)) return false;
+    if (this.#isBehind(planned)) return false;
     // The leader may have this follower's offset from another session, such as that of an abandoned connection.
     if (replicaId >= 0 && partition!.leadership?.isReportedBy(replicaId, fetched) !== true) return false;
     return context.session!.rest(fetched, partition!);

@@ -5,8 +5,9 @@
  *
  * - Partitions are served in order: the first with records gives one whole batch at least, whatever the
  *   limits (KIP-74); later ones get what is left of `maxBytes`, itself at most `fetch.max.bytes`.
- * - It is answered when there are minBytes, or a partition has an error or diverged from the client (KIP-595); and
- *   with what there is when maxWaitMs have passed, the peer ended its side, or the broker stops.
+ * - It is answered when there are minBytes, its limits leave out a partition's records, or a partition has an error or
+ *   diverged from the client (KIP-595); and with what there is when maxWaitMs have passed, the peer ended its side, or
+ *   the broker stops.
  * - Sessions (KIP-227) from version 7: an incremental answer leaves out partitions without news. Topic
  *   ids instead of names from version 13.
  * - read_committed ends at the last stable offset and names aborted transactions.

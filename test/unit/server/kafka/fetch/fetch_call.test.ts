@@ -116,6 +116,15 @@ describe("a fetch that finds too little", () => {
     rig.time.advance(MAX_WAIT_MS);
     expect([looks(), leftovers(), client.peer.available]).toEqual([[0, 0, 0], [], 0]);
   });
+
+  test("is answered when its response is full, though the next batch does not fit and minBytes are not met", () => {
+    const { batchCounts, produce, send } = start();
+    produce(0);
+    send({ minBytes: BATCH.length + 1, maxBytes: BATCH.length + 1 });
+    expect(batchCounts()).toEqual([]);
+    produce(1);
+    expect(batchCounts()).toEqual([[1, 0, 0]]);
+  });
 });
 
 describe("a fetch that waits for a download", () => {
