@@ -1,6 +1,7 @@
 import { assert } from "../../../core/base/assert.ts";
 import { DiskFault } from "../../../core/model/errors.ts";
 import type { Cancel } from "../../../io/clock.ts";
+import { LOOKS_MAX } from "../../../storage/segment/pending_read.ts";
 import { FETCHED_AT_ONCE_PARTITIONS_MAX, PRESSED_FETCH_PARTITIONS_MAX } from "../../net/broker_limits.ts";
 import { failCall } from "../call.ts";
 import type { Call, Caller } from "../call.ts";
@@ -49,6 +50,7 @@ export class FetchCall implements Patience {
   #timer: { readonly sinceMs: number; readonly timeoutMs: number; readonly cancel: Cancel } | null = null;
   /** The longest timeout that has passed. */
   #expiredMs = 0;
+  #loadCount = 0;
   #hasOpened = false;
   #wasParked = false;
   #unreadable: Set<FetchPartition> | null = null;
@@ -156,7 +158,7 @@ export class FetchCall implements Patience {
     const sinceMs = this.#timer?.sinceMs ?? nowMs;
     this.#timer?.cancel();
     const cancel = clock.after(Math.max(0, timeoutMs - (nowMs - sinceMs)), () => {
-      this.#expiredMs = timeoutMs;
+      this.#expiredMs = Math.max(this.#expiredMs, timeoutMs);
       if (this.#stage !== "planning") this.#guarded(() => this.#startPlan());
     });
     this.#timer = { sinceMs, timeoutMs, cancel };
@@ -181,6 +183,8 @@ export class FetchCall implements Patience {
     const cold = this.#plan.planned.filter(({ plan }) => plan?.pending?.source === "disk").values();
     const visit = this.#visit;
     requestMeter?.readCold();
+    // Pages may be evicted as fast as they are read, and loads that end at once would never let the timer fire.
+    if (++this.#loadCount === LOOKS_MAX) this.#expiredMs = Infinity;
     const loadNext = async (): Promise<void> => {
       for (const { fetched, partition, plan } of cold) {
         await plan!.pending!.loadOrFail().catch((error: unknown) => {

@@ -7,12 +7,13 @@ import {
   FETCHED_AT_ONCE_PARTITIONS_MAX,
   TURN_MS_MAX,
 } from "../../../../../engine/server/net/broker_limits.ts";
-import { PendingRead } from "../../../../../engine/storage/segment/pending_read.ts";
+import { LOOKS_MAX, PendingRead } from "../../../../../engine/storage/segment/pending_read.ts";
 import { numberedBatch } from "../../../../support/scripted_fetch/batches.ts";
 import { Rig } from "../../../../support/scripted_fetch/rig.ts";
 import { PARTITIONS, PLAIN } from "../../../../support/scripted_fetch/setting.ts";
 import { Transitions } from "../../../../support/scripted_fetch/transitions.ts";
 import type { Request } from "../../../../support/scripted_fetch/wire_client.ts";
+import { SimulatedFile } from "../../../../support/simulated/disk_simulated_file.ts";
 
 const BATCH = numberedBatch("small", 0);
 const MAX_WAIT_MS = 100;
@@ -244,4 +245,19 @@ test("a fetch gets a storage error for a partition that the disk fails to load, 
     [ErrorCode.NONE, 0],
   ]);
   expect(rig.errorLines).toEqual([expect.stringContaining("a fetch cannot read a partition")]);
+});
+
+test("a fetch stops loading pages that are evicted as fast as they are read, though no time passes", () => {
+  const { batchCounts, leftovers, produce, rig, send } = start();
+  produce(0, 1);
+  let loadCount = 0;
+  const { warm } = SimulatedFile.prototype;
+  using _ = spyOn(SimulatedFile.prototype, "warm").mockImplementation(async function (this: SimulatedFile, ...range) {
+    await warm.apply(this, range);
+    if (++loadCount < 2 * LOOKS_MAX) rig.evict();
+  });
+  rig.disk.whileReadingCold = null;
+  rig.evict();
+  send({});
+  expect([batchCounts(), loadCount, leftovers(), rig.disk.coldReads]).toEqual([[[0, 1, 0]], LOOKS_MAX, [], 0]);
 });
