@@ -25,10 +25,10 @@ function fill(harness: ClusterHarness): void {
   for (let key = 0; key < RECORDS; key++) harness.produce("t", { key: Uint8Array.of(key), value: VALUE });
 }
 
-/** Every read of the topic "t" misses the page cache. */
+/** No range of the topic "t" counts as cached. Its reads succeed, or a fetch would never find a header. */
 function coldReads(): Disposable {
-  return spyOn(SimulatedFile.prototype, "isResident").mockImplementation(function (this: SimulatedFile) {
-    return !/\/t-0\/.*\.log$/.test(this.path);
+  return spyOn(SimulatedFile.prototype, "isResident").mockImplementation(function (this: SimulatedFile, ...range) {
+    return range.length === 0 || !/\/t-0\/.*\.log$/.test(this.path);
   });
 }
 
