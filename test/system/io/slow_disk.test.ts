@@ -193,11 +193,11 @@ describe.skipIf(!canRun)("the event loop", () => {
     const upgrade = ["features", "upgrade", "--feature", "share.version=2", "-b", broker.address];
     expect((await millrace(upgrade)).stderr).toBe("");
     const topicId = await create("old", 1);
-    await create("letters", 1, { "errors.deadletterqueue.group.enable": true });
+    await create("dlq.letters", 1, { "errors.deadletterqueue.group.enable": true });
     for (let round = 0; round < 12; round++) await produce("old", 300_000);
     const configs = Object.entries({
       "share.auto.offset.reset": "earliest",
-      "errors.deadletterqueue.topic.name": "letters",
+      "errors.deadletterqueue.topic.name": "dlq.letters",
       "errors.deadletterqueue.copy.record.enable": "true",
     }).map(([name, value]) => ({ name, value, configOperation: 0 }));
     const altered = await producer.call(
@@ -238,7 +238,7 @@ describe.skipIf(!canRun)("the event loop", () => {
       },
       "a dead letter": async () => {
         await member.fetch(topicId, { 0: [[0, 0, REJECT]] }, { maxRecords: 0 });
-        await until(async () => (await fetched("letters")).records!.length > 300_000, "the letter is written");
+        await until(async () => (await fetched("dlq.letters")).records!.length > 300_000, "the letter is written");
       },
       ReplicaDigests: async () => {
         const request = { topic: "old", topicId, partition: 0, from: 0, to: 12, perRecord: false };
