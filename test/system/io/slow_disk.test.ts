@@ -245,6 +245,7 @@ describe.skipIf(!canRun)("the event loop", () => {
         const digests = await reader.call(
           { request: replicaDigestsRequest, response: replicaDigestsResponse },
           request,
+          0,
         );
         expect([digests.errorCode, digests.nextOffset]).toEqual([0, 12]);
       },
