@@ -217,8 +217,8 @@ export interface FileReader {
  */
 export interface DiskFile extends FileReader {
   /**
-   * Whether pages are missing of the range, or behind it up to `end`, which the file has. It starts no read, and is cheap
-   * enough to come before each: what it has just found is not asked again.
+   * Whether pages are missing of the range, or behind it up to `end`, which the file has. It starts no read, and is
+   * cheap enough to come before each: what it has just found is not asked again.
    */
   hasEvicted(position: number, length: number, end: number): boolean;
   /** Makes the empty file. "refuse": EEXIST when it is there; "keep": then nothing is done. */

@@ -16,7 +16,8 @@ import type { BatchScanner } from "../batch_scanner.ts";
 import { WriteNumbers } from "./disk_descriptors.ts";
 import type { DescriptorPool } from "./disk_descriptors.ts";
 import { FaultLatch, SYNC_STAGE, codeOf } from "../disk_fault.ts";
-import { NodeDiskFile, Scratch, syncLater, unlinkIfThere } from "./disk_node_file.ts";
+import { ColdReads } from "./cold_reads.ts";
+import { NodeDiskFile, syncLater, unlinkIfThere } from "./disk_node_file.ts";
 import type { FileContext } from "./disk_node_file.ts";
 import { PendingSyncs } from "../pending_syncs.ts";
 import { WritePlacement, ioModeOf, processCpuMs } from "../placement.ts";
@@ -72,7 +73,7 @@ export class NodeDisk implements Disk {
       ...options,
       opens: new OpenQueue(options.descriptors),
       latch: this.#latch,
-      scratch: new Scratch(),
+      reads: new ColdReads(options.native, this.#latch, this.volume),
       pace,
       writes: new WriteNumbers(),
       pendingSyncs: this.pendingSyncs,

@@ -5,8 +5,6 @@ import { EAGAIN, errnoName } from "../../../native/errno.ts";
 import type { MappedFile } from "../../../native/mapped_file.ts";
 import {
   FADVISE_DONTNEED,
-  FADVISE_NORMAL,
-  FADVISE_RANDOM,
   FALLOC_FL_KEEP_SIZE,
   FALLOCATE_GROW,
 } from "../../../native/native.ts";
@@ -15,8 +13,8 @@ import type { DirectWrite } from "../../../native/io_threads.ts";
 import { isUnavailable } from "../../../native/refusals.ts";
 import { assert } from "../../core/base/assert.ts";
 import { DiskFault } from "../../core/model/errors.ts";
-import { DIRECT_BLOCK_BYTES, FILE_CLOSED, READ_LATER_BYTES, WriteFault } from "../disk.ts";
-import { Semaphore } from "../async/semaphore.ts";
+import { DIRECT_BLOCK_BYTES, FILE_CLOSED, WriteFault } from "../disk.ts";
+import type { ColdReads } from "./cold_reads.ts";
 import type { DiskFile, Reservation, Soon } from "../disk.ts";
 import { DescriptorSlot } from "./disk_descriptors.ts";
 import type { DescriptorPool, WriteNumbers } from "./disk_descriptors.ts";
@@ -38,9 +36,6 @@ import { IS_WINDOWS } from "./windows_paths.ts";
 import { renameOnWindows } from "./windows_rename.ts";
 import { finishPages } from "../../../native/page_work.ts";
 
-/** A warming read takes steps, so that the thread pool stays open for syncs. */
-const WARM_STEP_BYTES = 1 << 20;
-
 /**
  * What is reserved is written within so much time, or it is not reserved: so all files together never hold
  * more of the disk than they are given in that time, however many they are.
@@ -49,9 +44,6 @@ const RESERVED_MS = 10_000;
 
 /** Larger fsyncs go to the runtime's thread pool, so that small ones do not wait behind them. */
 const SMALL_SYNC_BYTES_MAX = 256 * 1024;
-
-/** Also the reads that one disk has in flight for its readers. */
-const LENT_BUFFERS_MAX = 8;
 
 /** Pages that were found cached count as cached for so long. A reader in order gets so much looked at in one call. */
 const SEEN_FOR_MS = 20;
@@ -66,7 +58,7 @@ export interface FileContext {
   readonly descriptors: DescriptorPool;
   readonly opens: OpenQueue;
   readonly latch: FaultLatch;
-  readonly scratch: Scratch;
+  readonly reads: ColdReads;
   readonly pace: SyncPace;
   readonly writes: WriteNumbers;
   readonly pendingSyncs: PendingSyncs;
@@ -436,28 +428,11 @@ export class NodeDiskFile implements DiskFile {
 
   async warm(position: number, length: number, isExact = false): Promise<void> {
     this.#checkOpen("read");
-    const { latch, native, scratch } = this.#context;
-    await this.#opened(async (fd) => {
-      const target = scratch.bytes;
-      const end = position + length;
-      for (let at = position; at < end; ) {
-        const step = Math.min(end - at, WARM_STEP_BYTES);
-        const read = { fd, path: this.path, target, length: step, position: at };
-        if (isExact) native.fadvise(fd, 0, 0, FADVISE_RANDOM);
-        const count = await readLater(latch, read).finally(() => isExact && native.fadvise(fd, 0, 0, FADVISE_NORMAL));
-        if (count === 0) return;
-        at += count;
-      }
-    });
+    await this.#opened((fd) => this.#context.reads.warm({ fd, path: this.path, position, length }, isExact));
   }
 
-  async readLater(position: number, length: number, use: (bytes: Uint8Array) => void): Promise<void> {
-    const { latch, scratch } = this.#context;
-    await scratch.lend(length, (target) =>
-      this.#opened(async (fd) => {
-        use(target.subarray(0, await readLater(latch, { fd, path: this.path, target, length, position })));
-      }),
-    );
+  readLater(position: number, length: number, use: (bytes: Uint8Array) => void): Promise<void> {
+    return this.#opened((fd) => this.#context.reads.read({ fd, path: this.path, position, length }, use));
   }
 
   get isClosed(): boolean {
@@ -619,27 +594,6 @@ export class NodeDiskFile implements DiskFile {
   }
 }
 
-/** The buffers of one disk's reads off the loop. */
-export class Scratch {
-  #bytes: Uint8Array | null = null;
-  readonly #spare: Uint8Array[] = [];
-  readonly #loans = new Semaphore(LENT_BUFFERS_MAX);
-
-  lend(length: number, use: (buffer: Uint8Array) => Promise<void>): Promise<void> {
-    return this.#loans.run(async () => {
-      if (length > READ_LATER_BYTES) return use(new Uint8Array(length));
-      const buffer = this.#spare.pop() ?? new Uint8Array(READ_LATER_BYTES);
-      await use(buffer).finally(() => this.#spare.push(buffer));
-    });
-  }
-
-  /** Where warming reads put what nobody looks at; many of them may share it. */
-  get bytes(): Uint8Array {
-    this.#bytes ??= new Uint8Array(WARM_STEP_BYTES);
-    return this.#bytes;
-  }
-}
-
 function creationFlags(ifThere: "refuse" | "keep"): number {
   return fs.constants.O_RDWR | fs.constants.O_CREAT | (ifThere === "refuse" ? fs.constants.O_EXCL : 0);
 }
@@ -683,22 +637,5 @@ function truncateLater(latch: FaultLatch, fd: number, size: number, path: string
 export function syncLater(latch: FaultLatch, fd: number, path: string): Promise<void> {
   return new Promise((resolve, reject) => {
     fs.fsync(fd, afterDriveFlush(fd, (error) => settleSync(latch, path, error, resolve, reject)));
-  });
-}
-
-interface LaterRead {
-  readonly fd: number;
-  readonly path: string;
-  readonly target: Uint8Array;
-  readonly length: number;
-  readonly position: number;
-}
-
-function readLater(latch: FaultLatch, read: LaterRead): Promise<number> {
-  return new Promise((resolve, reject) => {
-    fs.read(read.fd, read.target, 0, read.length, read.position, (error, count) => {
-      if (error !== null) reject(latch.capture("read", read.path, error));
-      else resolve(count);
-    });
   });
 }

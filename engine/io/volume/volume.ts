@@ -50,6 +50,8 @@ function dueMsOf({ bytes, trips }: VolumeWork, { isDistant, latencyMs }: VolumeE
   return OVERDUE_RATIO * trips * latencyMs + slackMs;
 }
 
+const RECENT_FSYNC_MS = 1_000;
+
 type OpenWindow = {
   -readonly [Key in Exclude<keyof VolumeWindow, "endMs" | "lengthMs" | "runningBytes">]: VolumeWindow[Key];
 };
@@ -80,6 +82,12 @@ export class Volume {
   get estimate(): VolumeEstimate {
     this.#advance();
     return this.#estimate;
+  }
+
+  /** It is distant, and has had an fsync of late, so the next is likely to come during any long read. */
+  get isServingFsyncs(): boolean {
+    const isRecent = this.#running > 0 || this.#nowMs() - this.#endedMs < RECENT_FSYNC_MS;
+    return isRecent && this.#estimate.isDistant;
   }
 
   /** The caller passes the result to `end`. */
