@@ -1,5 +1,4 @@
 import * as fs from "node:fs";
-import { FADVISE_NORMAL, FADVISE_RANDOM } from "../../../native/native.ts";
 import type { Native } from "../../../native/native.ts";
 import { Semaphore } from "../async/semaphore.ts";
 import { READ_LATER_BYTES } from "../disk.ts";
@@ -11,6 +10,7 @@ export interface ColdRead {
   readonly path: string;
   readonly position: number;
   readonly length: number;
+  beforeStep(): void;
 }
 
 const BUFFERS_MAX = 8;
@@ -20,7 +20,7 @@ const SHARED_STEPS_AT_ONCE = 2;
 
 /**
  * ColdReads: the reads of one disk that run off the event loop. While a distant volume also serves fsyncs, they keep
- * its queue short, and leave out the kernel's readahead, which would put megabytes there.
+ * its queue short.
  */
 export class ColdReads {
   readonly #native: Native;
@@ -46,7 +46,7 @@ export class ColdReads {
       const target = (isPooled ? this.#spare.pop() : null) ?? new Uint8Array(Math.max(length, READ_LATER_BYTES));
       const isShared = this.#volume.isServingFsyncs && this.#native.isResident(fd, position, length, true) === false;
       try {
-        use(target.subarray(0, await (isShared ? this.#readInSteps(read, target) : this.#read(read, target, false))));
+        use(target.subarray(0, await (isShared ? this.#readInSteps(read, target) : this.#read(read, target))));
       } finally {
         if (isPooled) this.#spare.push(target);
       }
@@ -54,11 +54,11 @@ export class ColdReads {
   }
 
   /** See FileReader.warm. It takes steps, so that the thread pool stays open for syncs. */
-  async warm(read: ColdRead, isExact: boolean): Promise<void> {
+  async warm(read: ColdRead): Promise<void> {
     const target = (this.#discarded ??= new Uint8Array(READ_LATER_BYTES));
     const end = read.position + read.length;
     for (let { position } = read, count = -1; position < end && count !== 0; position += count) {
-      count = await this.#read({ ...read, position, length: Math.min(end - position, target.length) }, target, isExact);
+      count = await this.#read({ ...read, position, length: Math.min(end - position, target.length) }, target);
     }
   }
 
@@ -66,16 +66,15 @@ export class ColdReads {
     let done = 0;
     for (let count = -1; done < read.length && count !== 0; done += count) {
       const step = { ...read, position: read.position + done, length: Math.min(read.length - done, SHARED_STEP_BYTES) };
-      count = await this.#sharedSteps.run(() => this.#read(step, target.subarray(done), true));
+      count = await this.#sharedSteps.run(() => this.#read(step, target.subarray(done)));
     }
     return done;
   }
 
-  #read({ fd, length, path, position }: ColdRead, target: Uint8Array, isExact: boolean): Promise<number> {
-    if (isExact) this.#native.fadvise(fd, 0, 0, FADVISE_RANDOM);
+  #read({ beforeStep, fd, length, path, position }: ColdRead, target: Uint8Array): Promise<number> {
+    beforeStep();
     return new Promise((resolve, reject) => {
       fs.read(fd, target, 0, length, position, (error, count) => {
-        if (isExact) this.#native.fadvise(fd, 0, 0, FADVISE_NORMAL);
         if (error === null) resolve(count);
         else reject(this.#latch.capture("read", path, error));
       });

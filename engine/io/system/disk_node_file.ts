@@ -5,6 +5,8 @@ import { EAGAIN, errnoName } from "../../../native/errno.ts";
 import type { MappedFile } from "../../../native/mapped_file.ts";
 import {
   FADVISE_DONTNEED,
+  FADVISE_NORMAL,
+  FADVISE_RANDOM,
   FALLOC_FL_KEEP_SIZE,
   FALLOCATE_GROW,
 } from "../../../native/native.ts";
@@ -14,7 +16,7 @@ import { isUnavailable } from "../../../native/refusals.ts";
 import { assert } from "../../core/base/assert.ts";
 import { DiskFault } from "../../core/model/errors.ts";
 import { DIRECT_BLOCK_BYTES, FILE_CLOSED, WriteFault } from "../disk.ts";
-import type { ColdReads } from "./cold_reads.ts";
+import type { ColdRead, ColdReads } from "./cold_reads.ts";
 import type { DiskFile, Reservation, Soon } from "../disk.ts";
 import { DescriptorSlot } from "./disk_descriptors.ts";
 import type { DescriptorPool, WriteNumbers } from "./disk_descriptors.ts";
@@ -91,6 +93,8 @@ export class NodeDiskFile implements DiskFile {
   /** How long the file was, and when: at its creation, or when room was last asked for. */
   #pace = NO_PACE;
   #seen = NOTHING_SEEN;
+  /** The descriptor on which readahead is off, or -1. */
+  #exactFd = -1;
 
   constructor(path: string, context: FileContext) {
     this.#context = context;
@@ -147,12 +151,21 @@ export class NodeDiskFile implements DiskFile {
     this.#checkOpen("read");
     const { native } = this.#context;
     const fd = this.#use();
+    this.#adviseReadahead(fd);
     const result = mayWait
       ? native.pread(fd, target, targetAt, length, position)
       : native.preadCached(fd, target, targetAt, length, position);
     if (result === -EAGAIN && !mayWait) return -1;
     if (result < 0) this.#fail("read", result);
     return result;
+  }
+
+  /** One miss starts a readahead that goes on while the file is read in order, and fsyncs would queue behind it. */
+  #adviseReadahead(fd: number, isExact = false): void {
+    const { native, volume } = this.#context;
+    const exactFd = isExact || volume.isServingFsyncs ? fd : -1;
+    if (isExact || exactFd !== this.#exactFd) native.fadvise(fd, 0, 0, exactFd < 0 ? FADVISE_NORMAL : FADVISE_RANDOM);
+    this.#exactFd = exactFd;
   }
 
   write(pieces: readonly Uint8Array[], position: number): void {
@@ -428,11 +441,15 @@ export class NodeDiskFile implements DiskFile {
 
   async warm(position: number, length: number, isExact = false): Promise<void> {
     this.#checkOpen("read");
-    await this.#opened((fd) => this.#context.reads.warm({ fd, path: this.path, position, length }, isExact));
+    await this.#opened((fd) => this.#context.reads.warm(this.#coldRead(fd, position, length, isExact)));
   }
 
   readLater(position: number, length: number, use: (bytes: Uint8Array) => void): Promise<void> {
-    return this.#opened((fd) => this.#context.reads.read({ fd, path: this.path, position, length }, use));
+    return this.#opened((fd) => this.#context.reads.read(this.#coldRead(fd, position, length, false), use));
+  }
+
+  #coldRead(fd: number, position: number, length: number, isExact: boolean): ColdRead {
+    return { fd, path: this.path, position, length, beforeStep: () => this.#adviseReadahead(fd, isExact) };
   }
 
   get isClosed(): boolean {

@@ -18,6 +18,10 @@ const SCHEDULING_MS = 1;
 /** On full CPUs, the writes to a near drive look late by up to this. A throttle holds them longer. */
 const NEAR_SCHEDULING_MS = 10;
 const NEAR_BYTES_PER_MS = 250_000;
+/** An fsync that finds nothing to write is faster than this, and begins within that of the one that wrote its bytes. */
+const EMPTY_FSYNC_MS_MAX = 0.2;
+const NEXT_FSYNC_MS = 10;
+const RECENT_FSYNC_MS = 1_000;
 
 /** What one call asks of the device. */
 export interface VolumeWork {
@@ -50,8 +54,6 @@ function dueMsOf({ bytes, trips }: VolumeWork, { isDistant, latencyMs }: VolumeE
   return OVERDUE_RATIO * trips * latencyMs + slackMs;
 }
 
-const RECENT_FSYNC_MS = 1_000;
-
 type OpenWindow = {
   -readonly [Key in Exclude<keyof VolumeWindow, "endMs" | "lengthMs" | "runningBytes">]: VolumeWindow[Key];
 };
@@ -69,6 +71,7 @@ export class Volume {
   #windowStartMs: number;
   #endedMs = -Infinity;
   #committedMs = -Infinity;
+  #reachedDeviceMs = -Infinity;
   #overdueUntilMs = -Infinity;
   #running = 0;
   #runningBytes = 0;
@@ -86,8 +89,7 @@ export class Volume {
 
   /** It is distant, and has had an fsync of late, so the next is likely to come during any long read. */
   get isServingFsyncs(): boolean {
-    const isRecent = this.#running > 0 || this.#nowMs() - this.#endedMs < RECENT_FSYNC_MS;
-    return isRecent && this.#estimate.isDistant;
+    return this.#estimate.isDistant && (this.#running > 0 || this.#nowMs() - this.#endedMs < RECENT_FSYNC_MS);
   }
 
   /** The caller passes the result to `end`. */
@@ -125,8 +127,14 @@ export class Volume {
     }
     if (trips > 1) this.#committedMs = nowMs;
     if (trips === 1 && work.mayBeDone !== true) window.quickestWriteMs = Math.min(window.quickestWriteMs, tookMs);
-    window.quickestMs = Math.min(window.quickestMs, tookMs);
-    window.hadLoneWrite ||= !this.#hasOverlap && bytes <= SMALL_BYTES_MAX;
+    if (tookMs >= EMPTY_FSYNC_MS_MAX) this.#reachedDeviceMs = nowMs;
+    // An fsync also takes along what is written while it runs, which leaves the next one nothing to do.
+    const mayBeEmpty =
+      tookMs < EMPTY_FSYNC_MS_MAX && (this.#running > 0 || beganMs - this.#reachedDeviceMs < NEXT_FSYNC_MS);
+    if (!mayBeEmpty) {
+      window.quickestMs = Math.min(window.quickestMs, tookMs);
+      window.hadLoneWrite ||= !this.#hasOverlap && bytes <= SMALL_BYTES_MAX;
+    }
     // The end of a long write may be the only moment at which no bytes are uncounted.
     this.#closeIfDue(nowMs, tookMs >= WINDOW_MS && this.#runningBytes < bytes ? SHORT_WINDOW_MS : WINDOW_MS);
   }

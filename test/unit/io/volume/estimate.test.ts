@@ -117,3 +117,19 @@ test("a limit that has been lifted is probed gently at first, and forgotten when
   limits.bytesPerMs *= 8;
   expect(write(3_000, 256 * KIB, 2).bytesLimit).toBeNull();
 });
+
+test("an fsync whose bytes the one before it has written does not make the volume near", () => {
+  const time = { nowMs: 0 };
+  const volume = new Volume(() => time.nowMs);
+  for (let round = 0; round < 100; round++) {
+    for (const tookMs of [3, 0.01]) {
+      const beganMs = volume.begin(commitOf([KIB]));
+      time.nowMs += tookMs;
+      volume.end(beganMs, commitOf([KIB]));
+    }
+    time.nowMs += 5;
+  }
+  expect([volume.estimate.isDistant, volume.isServingFsyncs]).toEqual([true, true]);
+  time.nowMs += 1_000;
+  expect(volume.isServingFsyncs).toBe(false);
+});
