@@ -217,10 +217,10 @@ export interface FileReader {
  */
 export interface DiskFile extends FileReader {
   /**
-   * Whether pages are missing of the range, or behind it up to `end`, which the file has. It starts no read, and is
-   * cheap enough to come before each: what it has just found is not asked again.
+   * Whether pages are missing of the range, or perhaps of the stretch [start, end) in which it begins. It starts no read,
+   * and is cheap enough to come before each, because a busy file's stretches are checked only now and then.
    */
-  hasEvicted(position: number, length: number, end: number): boolean;
+  hasEvicted(position: number, length: number, start: number, end: number): boolean;
   /** Makes the empty file. "refuse": EEXIST when it is there; "keep": then nothing is done. */
   create(ifThere?: "refuse" | "keep"): void;
   createSoon(ifThere?: "refuse" | "keep"): Soon<void>;

@@ -47,10 +47,9 @@ const RESERVED_MS = 10_000;
 /** Larger fsyncs go to the runtime's thread pool, so that small ones do not wait behind them. */
 const SMALL_SYNC_BYTES_MAX = 256 * 1024;
 
-/** Pages that were found cached count as cached for so long. A reader in order gets so much looked at in one call. */
-const SEEN_FOR_MS = 20;
-const SEEN_AHEAD_BYTES = 512 * 1024;
-const NOTHING_SEEN = { start: 0, end: 0, atMs: -Infinity };
+/** A file with more reads than so many in this time is checked in whole stretches, which count for the rest of it. */
+const NARROW_CHECKS_MAX = 32;
+const SEEN_FOR_MS = 100;
 
 const NO_PACE = { bytes: 0, ms: -Infinity };
 
@@ -92,7 +91,8 @@ export class NodeDiskFile implements DiskFile {
   #writingBack: Promise<void> | null = null;
   /** How long the file was, and when: at its creation, or when room was last asked for. */
   #pace = NO_PACE;
-  #seen = NOTHING_SEEN;
+  /** `ends`: up to where the stretch from each start was found cached. */
+  #seen: { readonly sinceMs: number; checks: number; ends: Map<number, number> | null } | null = null;
   /** The descriptor on which readahead is off, or -1. */
   #exactFd = -1;
 
@@ -423,16 +423,19 @@ export class NodeDiskFile implements DiskFile {
     return this.#context.native.isResident(this.#use(), position, length) ?? true;
   }
 
-  hasEvicted(position: number, length: number, end: number): boolean {
+  hasEvicted(position: number, length: number, start: number, end: number): boolean {
     this.#checkOpen("read");
-    const seen = this.#seen;
     const nowMs = performance.now();
-    const isRecent = nowMs - seen.atMs < SEEN_FOR_MS && position >= seen.start && position <= seen.end + length;
-    if (isRecent && position + length <= seen.end) return false;
-    const upTo = Math.max(position + length, isRecent ? Math.min(end, position + SEEN_AHEAD_BYTES) : 0);
-    const isResident = this.#context.native.isResident(this.#use(), position, upTo - position, true) !== false;
-    this.#seen = isResident ? { start: position, end: upTo, atMs: nowMs } : NOTHING_SEEN;
-    return !isResident;
+    if (this.#seen === null || nowMs - this.#seen.sinceMs > SEEN_FOR_MS) this.#seen = { sinceMs: nowMs, checks: 0, ends: null };
+    const seen = this.#seen;
+    const seenTo = seen.ends?.get(start) ?? start;
+    if (position + length <= seenTo) return false;
+    const isBusy = ++seen.checks > NARROW_CHECKS_MAX;
+    const from = isBusy ? seenTo : position;
+    const to = Math.max(isBusy ? end : 0, position + length);
+    if (this.#context.native.isResident(this.#use(), from, to - from, true) === false) return true;
+    if (isBusy) (seen.ends ??= new Map()).set(start, to);
+    return false;
   }
 
   evict(start: number, end: number): void {

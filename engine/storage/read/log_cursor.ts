@@ -103,8 +103,8 @@ export class LogCursor<Plan extends RecordsPlan = RecordsPlan> {
       const range = ranges[index]!;
       const end = range.position + range.length;
       range.file.verified.advanceTo(nowMs);
-      if (!range.file.verified.covers(range.position, end)) verifyCached(range);
-      const verifiedEnd = unverifiedFrom(range).position;
+      let verifiedEnd = unverifiedFrom(range).position;
+      if (verifiedEnd < end) verifiedEnd = verifyCached(range);
       verifyAhead(range, verifiedEnd);
       if (verifiedEnd < end) return this.#cut(plan, index, verifiedEnd);
     }

@@ -25,15 +25,16 @@ export function unverifiedFrom({ baseOffset, file, position }: FileRange): Bound
   return file.verified.endFrom(position) ?? { position, nextOffset: baseOffset };
 }
 
-/** Verifies the rest of a range on the event loop, if that is little and cached. Throws DiskFault. */
-export function verifyCached(range: FileRange): void {
+/** Verifies the rest of a range on the event loop, if that is little and cached. Returns the verified end. */
+export function verifyCached(range: FileRange): number {
   const start = unverifiedFrom(range);
   const wanted = range.position + range.length - start.position;
-  if (wanted > INLINE_BYTES_MAX || range.file.verified.damagedAt === start.position) return;
+  if (wanted > INLINE_BYTES_MAX || range.file.verified.damagedAt === start.position) return start.position;
   const buffer = (inlineBuffer ??= new Uint8Array(INLINE_BYTES_MAX + INLINE_SLACK_BYTES));
   const length = Math.min(wanted + INLINE_SLACK_BYTES, range.segment.readableBytes - start.position);
-  if (range.file.readCached(buffer, 0, length, start.position) < length) return;
-  take(range, verifierFrom(range, start), buffer.subarray(0, length), length);
+  const isCached = range.file.readCached(buffer, 0, length, start.position) === length;
+  if (isCached) take(range, verifierFrom(range, start), buffer.subarray(0, length), length);
+  return unverifiedFrom(range).position;
 }
 
 /** Verifies up to `end`, or up to the first bad batch, off the event loop. Rejects with DiskFault. */

@@ -8,6 +8,7 @@ import * as batch from "../../core/model/record_batch.ts";
 import { Bookmarks } from "./bookmarks.ts";
 import { PendingRead } from "./pending_read.ts";
 import { HEADERS_READ_BYTES } from "./offset_index.ts";
+import type { SegmentFile } from "./segment_file.ts";
 import type { LoadedBytes } from "./read_plan.ts";
 
 /**
@@ -46,6 +47,7 @@ export class HeaderScanner {
   #file: FileReader | null = null;
   #chunkStart = 0;
   #chunkEnd = 0;
+  #isKept = false;
   #start = 0;
   #end = 0;
   /** Index into the chunk of the current header. */
@@ -90,9 +92,9 @@ export class HeaderScanner {
     assert(position >= 0 && position <= end, "header walk beyond the end", position, end);
     const isSmall = recordsBytes > 0 && recordsBytes <= SMALL_READ_BYTES_MAX;
     this.#chunkBytes = isSmall ? INTERVAL_BYTES + recordsBytes : HEADERS_READ_BYTES;
+    this.#isKept &&= file === this.#file && !this.#mayWait;
+    if (!this.#isKept) this.#chunkStart = this.#chunkEnd = 0;
     this.#file = file;
-    this.#chunkStart = 0;
-    this.#chunkEnd = 0;
     this.#start = position;
     this.#end = end;
     this.#nextPosition = position;
@@ -147,6 +149,11 @@ export class HeaderScanner {
     this.#position = position;
     this.#nextPosition = position + size;
     return true;
+  }
+
+  /** Lets the next walk of this file use what was read, if that is verified: the readers of a tail all want the same. */
+  keep(file: SegmentFile): void {
+    if (file === this.#file && this.#chunkEnd > 0) this.#isKept ||= file.verified.covers(this.#chunkStart, this.#chunkEnd);
   }
 
   /** What this walk has read of `file`; null when it has not read the whole range. */
@@ -240,6 +247,8 @@ export class HeaderScanner {
   #fill(position: number, needed: number): boolean {
     const length = Math.min(this.#chunkBytes, this.#end - position);
     this.#fills++;
+    this.#isKept = false;
+    this.#chunkEnd = 0; // a read that misses leaves some of its bytes
     const count = this.#read(this.#chunk, length, position, batch.BATCH_HEADER_BYTES);
     this.#chunkStart = position;
     this.#chunkEnd = position + count;

@@ -125,17 +125,15 @@ export class TailedFile implements SegmentFile {
 
   readCached(target: Uint8Array, targetAt: number, length: number, position: number): number {
     const stored = this.storedLength(position, length);
-    const end = this.#verified?.endFrom(position)?.position ?? position;
+    const run = this.#verified?.runAt(position) ?? null;
     // A fast device may deliver a missing page before the read that does not wait has given up on it.
-    if (end < position + length) this.#mayLoad(position, length);
-    else if (
-      stored > 0 &&
-      this.#file.hasEvicted(position, stored, position + this.storedLength(position, end - position))
-    ) {
-      this.#missed(position - (position % PAGE_BYTES_MAX), length);
+    if (run === null || run.position < position + length) this.#mayLoad(position, length);
+    else if (stored > 0) {
+      const end = position + this.storedLength(position, run.position - position);
+      if (this.#file.hasEvicted(position, stored, run.start, end)) this.#missed(pageStartOf(position), length);
     }
     const count = stored > 0 ? this.#file.readCached(target, targetAt, stored, position) : 0;
-    if (count < stored) this.#missed(count < 0 ? position - (position % PAGE_BYTES_MAX) : position + count, length);
+    if (count < stored) this.#missed(count < 0 ? pageStartOf(position) : position + count, length);
     return this.#withTail(target, targetAt, length, position, count);
   }
 
@@ -172,7 +170,7 @@ export class TailedFile implements SegmentFile {
 
   isResident(position: number, length: number): boolean {
     if (this.#isResident(position, length)) return true;
-    this.#missed(position - (position % PAGE_BYTES_MAX), length);
+    this.#missed(pageStartOf(position), length);
     return false;
   }
 
@@ -206,4 +204,8 @@ export class TailedFile implements SegmentFile {
     this.verified.damagedAt = -1;
     return this.#file.sync();
   }
+}
+
+function pageStartOf(position: number): number {
+  return position - (position % PAGE_BYTES_MAX);
 }

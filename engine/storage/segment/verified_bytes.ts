@@ -56,12 +56,18 @@ export class VerifiedBytes {
     this.#oldestMs = this.#runs.reduce((oldest, { sinceMs }) => Math.min(oldest, sinceMs), Infinity);
   }
 
+  /** The run that has this byte, if it is verified. */
+  runAt(position: number): Readonly<Run> | null {
+    const index = this.#indexAt(position);
+    return index >= 0 && this.#runs[index]!.position > position ? this.#runs[index]! : null;
+  }
+
   /** Where the verified batches end that go on from this byte. Null: the byte is not verified. */
   endFrom(position: number): Boundary | null {
     const runs = this.#runs;
     let index = this.#indexAt(position);
     if (index < 0 || runs[index]!.position <= position) return null;
-    while (runs[index + 1]?.start === runs[index]!.position) index++;
+    while (index + 1 < runs.length && runs[index + 1]!.start === runs[index]!.position) index++;
     return runs[index]!;
   }
 

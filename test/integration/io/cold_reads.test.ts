@@ -16,7 +16,7 @@ test.skipIf(!native.capabilities.threads)("no readahead runs while a distant vol
   const stored = Buffer.from(Array.from({ length: 8 * MIB }, (_, index) => index % 251));
   fs.writeFileSync(join(scratch.path, "log"), stored, { flush: true });
   const file = disk.file(join(scratch.path, "log"));
-  await until(() => (dropCache(file, 0, 0), file.hasEvicted(0, 1, 1)), "the file is evicted");
+  await until(() => (dropCache(file, 0, 0), file.hasEvicted(0, 1, 0, 1)), "the file is evicted");
   let isServing = true;
   Object.defineProperty(disk.volume, "isServingFsyncs" satisfies keyof Volume, { get: () => isServing });
   using advice = spyOn(native, "fadvise");
@@ -26,7 +26,7 @@ test.skipIf(!native.capabilities.threads)("no readahead runs while a distant vol
       expect(stored.subarray(position, position + MIB).equals(bytes)).toBe(true),
     );
   }
-  expect(file.hasEvicted(2 * MIB + 65_536, 1, 0)).toBe(true);
+  expect(file.hasEvicted(2 * MIB + 65_536, 1, 0, 0)).toBe(true);
   isServing = false;
   await file.readLater(8 * MIB - 10, 100, (bytes) => expect(bytes.length).toBe(10));
   expect(advice.mock.calls.map((call) => call[3])).toEqual([FADVISE_RANDOM, FADVISE_NORMAL]);
