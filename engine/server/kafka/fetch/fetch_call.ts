@@ -4,7 +4,7 @@ import type { Cancel } from "../../../io/clock.ts";
 import { LOOKS_MAX } from "../../../storage/segment/pending_read.ts";
 import { FETCHED_AT_ONCE_PARTITIONS_MAX, PRESSED_FETCH_PARTITIONS_MAX } from "../../net/broker_limits.ts";
 import { failCall } from "../call.ts";
-import type { Call, Caller } from "../call.ts";
+import type { Call, Caller, Reply } from "../call.ts";
 import type { FetchPartition, FetchSession } from "../fetch_session.ts";
 import { requestTurn } from "../turns.ts";
 import { isClosed } from "./plan_partition.ts";
@@ -232,12 +232,13 @@ export class FetchCall implements Patience {
   #encode(): void {
     this.#enter("encoding");
     const response = new FetchResponse(this.#terms, this.#plan.planned);
-    const answer = (reply: Parameters<Call["answer"]>[0]): void => {
-      this.#enter("answered");
-      this.#call.answer(reply);
-    };
-    if (this.#plan.planned.length <= FETCHED_AT_ONCE_PARTITIONS_MAX) answer(response);
-    else this.#after(response.encodeInTurns(), answer);
+    if (this.#plan.planned.length <= FETCHED_AT_ONCE_PARTITIONS_MAX) this.#answer(response);
+    else this.#after(response.encodeInTurns(), (reply) => this.#answer(reply));
+  }
+
+  #answer(reply: Reply): void {
+    this.#enter("answered");
+    this.#call.answer(reply);
   }
 
   /** The one way to cancel it. */
