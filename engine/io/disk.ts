@@ -217,8 +217,8 @@ export interface FileReader {
  */
 export interface DiskFile extends FileReader {
   /**
-   * Whether pages are missing of the range, or perhaps of the stretch [start, end) in which it begins. It starts no read,
-   * and is cheap enough to come before each, because a busy file's stretches are checked only now and then.
+   * Whether pages are missing of the range, or perhaps of the stretch [start, end) in which it begins. It starts no
+   * read, and is cheap enough to come before each, because a busy file's stretches are checked only now and then.
    */
   hasEvicted(position: number, length: number, start: number, end: number): boolean;
   /** Makes the empty file. "refuse": EEXIST when it is there; "keep": then nothing is done. */

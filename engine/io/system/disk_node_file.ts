@@ -426,7 +426,9 @@ export class NodeDiskFile implements DiskFile {
   hasEvicted(position: number, length: number, start: number, end: number): boolean {
     this.#checkOpen("read");
     const nowMs = performance.now();
-    if (this.#seen === null || nowMs - this.#seen.sinceMs > SEEN_FOR_MS) this.#seen = { sinceMs: nowMs, checks: 0, ends: null };
+    if (this.#seen === null || nowMs - this.#seen.sinceMs > SEEN_FOR_MS) {
+      this.#seen = { sinceMs: nowMs, checks: 0, ends: null };
+    }
     const seen = this.#seen;
     const seenTo = seen.ends?.get(start) ?? start;
     if (position + length <= seenTo) return false;

@@ -78,7 +78,6 @@ function findRanges(
     const length = Math.min(end - start, left);
     if (length <= 0) break;
     const loaded = length <= SMALL_READ_BYTES_MAX ? scanner.loaded(segment.file, start, length) : null;
-    if (!request.mayWait) scanner.keep(segment.file);
     const baseOffset = byteCount === 0 ? startOffset : segment.baseOffset;
     ranges.push({ segment, file: segment.file, position: start, baseOffset, length, loaded });
     const isCut = start + length < end;

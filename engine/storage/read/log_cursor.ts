@@ -107,6 +107,7 @@ export class LogCursor<Plan extends RecordsPlan = RecordsPlan> {
       if (verifiedEnd < end) verifiedEnd = verifyCached(range);
       verifyAhead(range, verifiedEnd);
       if (verifiedEnd < end) return this.#cut(plan, index, verifiedEnd);
+      range.loaded?.share();
     }
     return plan;
   }

@@ -48,6 +48,7 @@ export class HeaderScanner {
   #chunkStart = 0;
   #chunkEnd = 0;
   #isKept = false;
+  #isDropQueued = false;
   #start = 0;
   #end = 0;
   /** Index into the chunk of the current header. */
@@ -151,17 +152,27 @@ export class HeaderScanner {
     return true;
   }
 
-  /** Lets the next walk of this file use what was read, if that is verified: the readers of a tail all want the same. */
-  keep(file: SegmentFile): void {
-    if (file === this.#file && this.#chunkEnd > 0) this.#isKept ||= file.verified.covers(this.#chunkStart, this.#chunkEnd);
+  /** Lets the walks of this tick use the chunk, if all of it is verified. */
+  #keep(file: SegmentFile): void {
+    if (this.#isKept || this.#chunkEnd === 0 || !file.verified.covers(this.#chunkStart, this.#chunkEnd)) return;
+    this.#isKept = true;
+    if (!this.#isDropQueued) queueMicrotask(this.#dropKept);
+    this.#isDropQueued = true;
   }
 
+  readonly #dropKept = (): void => {
+    this.#isKept = this.#isDropQueued = false;
+  };
+
   /** What this walk has read of `file`; null when it has not read the whole range. */
-  loaded(file: FileReader, position: number, length: number): LoadedBytes | null {
+  loaded(file: SegmentFile, position: number, length: number): LoadedBytes | null {
     if (file !== this.#file || position < this.#chunkStart || position + length > this.#chunkEnd) return null;
     const start = position - this.#chunkStart;
     const fill = this.#fills;
-    return { take: () => (this.#fills === fill ? this.#chunk.subarray(start, start + length) : null) };
+    return {
+      take: () => (this.#fills === fill ? this.#chunk.subarray(start, start + length) : null),
+      share: () => this.#fills === fill && this.#keep(file),
+    };
   }
 
   /** The whole current batch, or what the file has of it. */

@@ -18,6 +18,8 @@ export interface FileRange {
 export interface LoadedBytes {
   /** Valid until anything else is read; null: they are gone, read the file. */
   take(): Uint8Array | null;
+  /** Lets the other plans of this tick use them: the consumers of a tail all want the same. */
+  share(): void;
 }
 
 /**

@@ -174,6 +174,21 @@ describe.skipIf(!native.capabilities.threads).each([30, 20_000, 300_000])("recor
   });
 });
 
+test("the consumers of a tail share one read of a new batch", async () => {
+  const consumers = await Promise.all(Array.from({ length: 20 }, () => running.connect()));
+  const partitions = [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1 << 20 }];
+  const request = { maxWaitMs: 600_000, minBytes: 1, topics: [{ topic: "t", partitions }], forgottenTopicsData: [] };
+  const parked = consumers.map((each) => each.call({ request: fetchRequest, response: fetchResponse }, request, 12));
+  await until(() => running.broker.parkedPartitions === 20, "all are parked");
+  using reads = spyOn(NodeDiskFile.prototype, "readCached");
+  await fill(30, 1);
+  for (const { responses } of await Promise.all(parked)) {
+    expect(Buffer.from(responses[0]!.partitions[0]!.records!).includes(label(0))).toBe(true);
+  }
+  expect(reads).toHaveBeenCalledTimes(1);
+  for (const each of consumers) each.close();
+});
+
 describe.skipIf(!native.capabilities.threads)("40 MB", () => {
   const bytesOf = (calls: readonly (readonly [number, number, unknown])[]) =>
     calls.reduce((sum, [, length]) => sum + length, 0);
