@@ -1,11 +1,12 @@
 /** What a read_committed consumer sees of a partition, by the rules of the protocol. */
 import { AbortedProducers } from "../../engine/core/model/aborted_producers.ts";
 import { batchesIn } from "../../engine/core/model/batch_run.ts";
-import { ErrorCode } from "../../engine/core/model/error_code.ts";
 import type { Offset } from "../../engine/core/model/offsets.ts";
 import * as batch from "../../engine/core/model/record_batch.ts";
 import { readRecords } from "../../engine/core/model/records.ts";
 import type { Partition } from "../../engine/storage/partition/partition.ts";
+import { copyBlocking } from "../../engine/storage/read/copy_ranges.ts";
+import { isOutOfRange } from "../../engine/storage/segment/read_plan.ts";
 
 const utf8 = new TextDecoder();
 
@@ -16,17 +17,16 @@ export interface SeenRecord {
 
 /** From `from` to the last stable offset, in fetches of at most `maxBytes`. Uncompressed batches only. */
 export function committedRecords(partition: Partition, from = 0, maxBytes = 1 << 20): SeenRecord[] {
+  const { log } = partition;
   const seen: SeenRecord[] = [];
   let next = Math.max(from, partition.log.logStartOffset);
   while (next < partition.lastStableOffset) {
-    const plan = partition.planRead(next as Offset, maxBytes, "committed", true);
-    if (plan.errorCode !== ErrorCode.NONE) throw new Error(`read at ${next}: ${plan.errorCode}`);
-    const bytes = new Uint8Array(plan.byteCount);
-    let at = 0;
-    for (const range of plan.ranges) at += range.file.read(bytes, at, range.length, range.position);
-    const aborted = new AbortedProducers(plan.abortedTransactions!);
+    const plan = log.planBlockingRead(next as Offset, partition.lastStableOffset, maxBytes, true);
+    if (isOutOfRange(plan)) throw new Error(`read at ${next}: out of range`);
+    const bytes = copyBlocking(plan);
+    const aborted = new AbortedProducers(log.abortedTransactions(plan.startOffset, plan.endOffset));
     const before = next;
-    for (const span of batchesIn(bytes, 0, at)) {
+    for (const span of batchesIn(bytes, 0, bytes.length)) {
       next = batch.nextOffsetOf(bytes, span.start);
       if (aborted.covers(bytes, span)) continue;
       for (const record of readRecords(bytes, span.start, bytes.subarray(span.start + batch.RECORDS_AT, span.end))) {

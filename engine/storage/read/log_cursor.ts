@@ -119,7 +119,7 @@ export class LogCursor<Plan extends RecordsPlan = RecordsPlan> {
     const cut = { ...plan, ranges, byteCount: ranges.reduce((sum, { length }) => sum + length, 0) };
     if (range.file.verified.damagedAt !== position) {
       const end = Math.min(range.position + range.length, position + LOAD_BYTES_MAX);
-      return { ...cut, pending: PendingRead.onDisk(() => verifyUpTo(range, end)) };
+      return { ...cut, pending: PendingRead.onDisk(async () => void (await verifyUpTo(range, end))) };
     }
     const errorCode = this.#source.reportDamage(unverifiedFrom(range).nextOffset, this.#isolation);
     return cut.byteCount > 0 ? cut : { ...cut, errorCode };

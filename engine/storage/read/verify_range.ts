@@ -37,16 +37,18 @@ export function verifyCached(range: FileRange): number {
   return unverifiedFrom(range).position;
 }
 
-/** Verifies up to `end`, or up to the first bad batch, off the event loop. Rejects with DiskFault. */
-export async function verifyUpTo(range: FileRange, end: number): Promise<void> {
+/** Verifies up to `end` or the first bad batch, off the loop. Resolves to where it got, or rejects with DiskFault. */
+export async function verifyUpTo(range: FileRange, end: number): Promise<number> {
   const { file, segment } = range;
   const goal = Math.min(end, segment.readableBytes);
-  for (let at = unverifiedFrom(range); at.position < goal && at.position !== file.verified.damagedAt;) {
+  let at = unverifiedFrom(range);
+  while (at.position < goal && at.position !== file.verified.damagedAt) {
     const start = { position: at.position, nextOffset: at.nextOffset };
     const reached = await file.once(`verify ${start.position}`, () => verifyStep(range, start, goal));
-    if (reached.position === start.position) return;
+    if (reached.position === start.position) return start.position;
     at = file.verified.endFrom(reached.position) ?? reached;
   }
+  return at.position;
 }
 
 /** For a reader that has come to `range` in order. A failure shows when those bytes are asked for. */
@@ -65,11 +67,9 @@ export const SENDABLE_RANGES = {
   },
 
   async load(range: FileRange, end: number): Promise<void> {
-    const { file, position } = range;
-    await verifyUpTo(range, end);
-    const { damagedAt } = file.verified;
-    if (damagedAt < position || damagedAt >= end) return;
-    throw new KafkaError(ErrorCode.CORRUPT_MESSAGE, `${file.path} is damaged at byte ${damagedAt}`);
+    const reached = await verifyUpTo(range, end);
+    if (reached >= end) return;
+    throw new KafkaError(ErrorCode.CORRUPT_MESSAGE, `${range.file.path} is damaged at byte ${reached}`);
   },
 };
 

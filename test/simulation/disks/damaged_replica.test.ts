@@ -129,10 +129,19 @@ test("a replica that was given up is not elected, though it was eligible and all
   expect(bytesOn(first)).toEqual(whole);
 });
 
-test.each(FLIPS)("a bit of %s on the leader: who copies stops before it, and says so", (_, at, bit) => {
-  const { first, harness, restart, state, third, untilWhole, warnings, whole } = filled();
+test.each(FLIPS)("a bit of %s on the leader's disk: it is reported and repaired when a copy meets it", (_, at, bit) => {
+  const { first, harness, restart, third, untilWhole, warnings, whole } = filled();
   restart(first, () => flip(first, 2, at, bit));
   untilWhole();
+  restart(third, () => giveUpReplica(third.disk, DIR));
+  harness.until(() => warnings.some((line) => /^n1 .*a log is damaged/.test(line)));
+  untilWhole();
+  for (const node of harness.cluster.nodes) expect(bytesOn(node)).toEqual(whole);
+});
+
+test.each(FLIPS)("a bit of %s in the leader's memory: who copies stops before it, and says so", (_, at, bit) => {
+  const { first, harness, restart, state, third, untilWhole, warnings, whole } = filled();
+  flip(first, 2, at, bit);
   // The spy captures the state when the warning is logged, because the leader repairs itself milliseconds later.
   const seen: { isr: readonly number[]; bytes: Uint8Array }[] = [];
   using _push = spyOn(warnings, "push").mockImplementation((line) =>

@@ -236,7 +236,9 @@ export class SharePartition {
       if (byteCount === 0) return pending?.source === "disk" ? { kind: "cold", pending } : NOTHING;
       const taken = this.#takeFrom(inFlight, plan, from, taking, lockedUntil);
       if (taken !== null) return { kind: "taken", taken };
-      if (inFlight.nextFetchOffset === from) return NOTHING;
+      // The walk ends at a header that has left the page cache, which the next plan then waits for.
+      const { file, position } = plan.ranges[0]!;
+      if (inFlight.nextFetchOffset === from && file.verified.runAt(position) !== null) return NOTHING;
     }
     return NOTHING;
   }

@@ -17,7 +17,7 @@ import { ErrorCode } from "../../../core/model/error_code.ts";
 import { DiskFault } from "../../../core/model/errors.ts";
 import { endOfTick } from "../../../io/async/turn.ts";
 import type { Cancel } from "../../../io/clock.ts";
-import type { PendingRead } from "../../../storage/segment/pending_read.ts";
+import { LOOKS_MAX, type PendingRead } from "../../../storage/segment/pending_read.ts";
 import type { SharePartition, Taken } from "../../coordinators/share/share_partition.ts";
 import { FINAL_EPOCH, INITIAL_EPOCH } from "../../coordinators/share/share_sessions.ts";
 import type {
@@ -88,6 +88,7 @@ class ShareFetchCall implements Reply {
   #wake: (() => void) | null = null;
   /** Those whose records are being read from the disk. */
   readonly #loading = new Set<Fetched>();
+  #loadCount = 0;
 
   constructor(call: Call, request: Request) {
     this.#call = call;
@@ -198,13 +199,13 @@ class ShareFetchCall implements Reply {
     const sinceMs = clock.monotonicMs();
     try {
       while (!this.#isAbandoned) {
-        const waitedMs = clock.monotonicMs() - sinceMs;
-        const waitMs = this.#isHurried ? 0 : maxWaitMs;
+        const nowMs = clock.monotonicMs();
+        const deadline = sinceMs + (this.#isHurried ? 0 : maxWaitMs);
         this.#hasProgress = false;
-        if (waitedMs >= waitMs || this.#isEnough(ready)) this.#take(ready);
-        const timeoutMs = this.#loading.size > 0 ? diskTimeoutMs(maxWaitMs, false) : waitMs;
-        if (waitedMs >= timeoutMs || this.#fetched.some(hasNews)) break;
-        await this.#progress(timeoutMs - waitedMs);
+        if (nowMs >= deadline || this.#isEnough(ready)) this.#take(ready);
+        const leftMs = (this.#loading.size > 0 ? sinceMs + diskTimeoutMs(maxWaitMs, false) : deadline) - nowMs;
+        if (leftMs <= 0 || this.#fetched.some(hasNews)) break;
+        await this.#progress(leftMs);
         ready = this.#fetched.filter(isReady);
       }
     } finally {
@@ -299,7 +300,8 @@ class ShareFetchCall implements Reply {
 
   /** The request does not wait for it if another partition has records, but the next one finds them loaded. */
   #load(fetched: Fetched, pending: PendingRead): void {
-    if (this.#loading.size === LOADS_AT_ONCE) return;
+    // Pages may be evicted as fast as they are read.
+    if (this.#loading.size === LOADS_AT_ONCE || ++this.#loadCount > LOOKS_MAX) return;
     this.#loading.add(fetched);
     this.#call.services.requestMeter?.readCold();
     void pending.loadOrFail()
