@@ -358,7 +358,9 @@ describe("damage in the files", () => {
     const error = await reader.next().then(() => reader.next()).catch((e: unknown) => e);
     expect(error).toMatchObject({ code: "CORRUPT_MESSAGE" });
     expect((error as Error).message).toContain("t-0");
-    expect(await codeOf(again.readBatches().next())).toBe("CORRUPT_MESSAGE");
+    const batches = again.readBatches();
+    expect((await batches.next()).value).toMatchObject({ baseOffset: 0, lastOffset: 0 });
+    expect(await codeOf(batches.next())).toBe("CORRUPT_MESSAGE");
     expect(await values(again.read({ from: 2 }))).toEqual(["third"]);
   });
 });

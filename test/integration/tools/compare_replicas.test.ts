@@ -193,7 +193,7 @@ test("a lagging or corrupt replica is not compared", async () => {
   const { notCompared, verdict } = await compare();
   expect(verdict).toBe("incomplete");
   expect(notCompared).toEqual([
-    { broker: 3, reason: "the replica is damaged at offset 0" },
+    { broker: 3, reason: "the batch at offset 0 of t-0 is damaged: its CRC does not match" },
     { broker: 2, reason: "the replica lags, and was compared only below offset 2" },
   ]);
 });
