@@ -5,7 +5,6 @@ import { join } from "node:path";
 import { failuresTable } from "../../../../bench/release/failure_table.ts";
 import { comparisons, headlineChart, headlineText } from "../../../../bench/release/headline.ts";
 import { PLAN } from "../../../../bench/release/plan.ts";
-import type { Section } from "../../../../bench/release/plan.ts";
 import { marksOf, renderedFiles } from "../../../../bench/release/render.ts";
 import { RESULTS, ROOT } from "../../../../bench/release/results.ts";
 import { zonesTable } from "../../../../bench/release/zone_tables.ts";
@@ -21,11 +20,7 @@ test("the pages and charts are what the raw data gives", () => {
 
 test("the stored results are the planned ones, and each has its place in the manual", () => {
   const stored = readdirSync(RESULTS).filter((name) => name.endsWith(".json"));
-  // A new measurement has an empty place until its first run.
-  const isEmpty = ({ name, page }: Section): boolean =>
-    readFileSync(join(ROOT, page), "utf8").includes(marksOf(name).join("\n"));
-  const shown = PLAN.filter(({ sections }) => !sections.every(isEmpty));
-  expect(stored.toSorted()).toEqual(shown.map(({ name }) => `${name}.json`).toSorted());
+  expect(stored.toSorted()).toEqual(PLAN.map(({ name }) => `${name}.json`).toSorted());
   for (const { name, page } of PLAN.flatMap(({ sections }) => sections)) {
     for (const mark of marksOf(name)) expect(readFileSync(join(ROOT, page), "utf8"), page).toContain(mark);
   }
