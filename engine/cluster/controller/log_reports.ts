@@ -39,8 +39,9 @@ export class LogReports {
     if (reports === null) return void this.#brokers.set(brokerId, null);
     const pages = this.#brokers.get(brokerId) ?? new ReportPages();
     const received = reports.map((report): [string, Received] => {
-      const key = keyOf(report.topicId, report.partitionIndex, report.leaderEpoch);
-      return [key, { report, sinceMs: pages.get(key)?.sinceMs ?? nowMs }];
+      const key = keyOf(report.topicId, report.partitionIndex);
+      const last = pages.get(key);
+      return [key, { report, sinceMs: last?.report.leaderEpoch === report.leaderEpoch ? last.sinceMs : nowMs }];
     });
     pages.take(new Map(received), pageCount);
     this.#brokers.set(brokerId, pages);
@@ -72,25 +73,29 @@ export class LogReports {
       const reports = new Map<number, LogReport>();
       let isAnyAwaited = partition.replicas.includes(registering);
       let isPageDue = false;
+      let hasReporter = false;
       let latestMs = isAnyAwaited ? nowMs : -Infinity;
       for (const id of partition.replicas) {
         const known = this.#brokers.get(id);
         if (known === null || !this.#sessions.isAlive(id, image.brokers.get(id)?.epoch ?? -1, nowMs)) continue;
-        const received = known?.get(keyOf(topicId, index, partition.leaderEpoch));
+        const last = known?.get(keyOf(topicId, index));
+        const received = last?.report.leaderEpoch === partition.leaderEpoch ? last : undefined;
+        // The leader epoch of a leaderless partition can skip ahead, and the broker then reports again.
+        hasReporter ||= last !== undefined;
         if (received !== undefined) reports.set(id, received.report);
         else isPageDue ||= known?.isPartial === true && partition.replicas.length > 1;
         const { atMs = -Infinity, inRow = 0 } = this.#registrations.get(id) ?? {};
         if (inRow > AWAITED_REGISTRATIONS_MAX && nowMs - atMs < this.#waitMs) continue;
         isAnyAwaited ||= received === undefined || this.#sessions.isFenced(id) || isFenced?.(id) === true;
-        latestMs = Math.max(latestMs, atMs, received?.sinceMs ?? -Infinity);
+        latestMs = Math.max(latestMs, atMs, last?.sinceMs ?? -Infinity);
       }
       // Only a heartbeat with reports repeats the election.
-      const isAwaited = reports.size > 0 && isAnyAwaited && nowMs - latestMs < this.#waitMs;
+      const isAwaited = hasReporter && isAnyAwaited && nowMs - latestMs < this.#waitMs;
       return { reports, isIncomplete: isAwaited || isPageDue };
     };
   }
 }
 
-function keyOf(topicId: Uuid, index: number, leaderEpoch: number): string {
-  return `${topicId} ${index} ${leaderEpoch}`;
+function keyOf(topicId: Uuid, index: number): string {
+  return `${topicId} ${index}`;
 }

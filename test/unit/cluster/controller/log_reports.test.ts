@@ -70,3 +70,21 @@ test("an election waits for a broker that has reported, until it is unfenced in 
   const views = [view, view.with({ ...second, fenced: false })];
   expect(views.map(({ logsOf }) => logsOf(topicId, 0).isIncomplete)).toEqual([true, false]);
 });
+
+test("an election waits for new reports when the leader epoch has skipped ahead, but not for ever", () => {
+  const sessions = new BrokerSessions(WAIT_MS);
+  const reports = new LogReports(sessions, WAIT_MS);
+  const after = (leaderEpoch: number, nowMs: number) => {
+    for (const id of [1, 2]) {
+      sessions.begin(id, 7, false, nowMs as MonotonicMs);
+      reports.take(id, [{ topicId, partitionIndex: 0, leaderEpoch } as LogReport], nowMs as MonotonicMs);
+    }
+    const logs = reports.at(image, nowMs as MonotonicMs)(topicId, 0);
+    return [logs.isIncomplete, logs.reports.size];
+  };
+  expect([after(3, 0), after(3, WAIT_MS), after(4, WAIT_MS + 1)]).toEqual([
+    [true, 0],
+    [false, 0],
+    [false, 2],
+  ]);
+});
