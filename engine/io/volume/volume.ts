@@ -18,8 +18,9 @@ const SCHEDULING_MS = 1;
 /** On full CPUs, the writes to a near drive look late by up to this. A throttle holds them longer. */
 const NEAR_SCHEDULING_MS = 10;
 const NEAR_BYTES_PER_MS = 250_000;
-/** An fsync that finds nothing to write is faster than this, and begins within that of the one that wrote its bytes. */
+/** An fsync that finds nothing to write is faster than this. */
 const EMPTY_FSYNC_MS_MAX = 0.2;
+/** It begins this soon after the end of the fsync that wrote its bytes. */
 const NEXT_FSYNC_MS = 10;
 const RECENT_FSYNC_MS = 1_000;
 

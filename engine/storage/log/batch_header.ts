@@ -5,6 +5,9 @@ import * as batch from "../../core/model/record_batch.ts";
 import type { Scans } from "../../io/scans.ts";
 import type { EpochLine } from "./epoch_checkpoint.ts";
 
+/** A message of format 0 or 1 is verified in one piece. No producer could send a larger one. */
+export const LEGACY_BYTES_MAX = 128 * 1024 * 1024;
+
 /** What the header of a batch, or of a message of format 0 or 1, claims. */
 export interface BatchHeader {
   /** A compressed message carries only its last offset. */

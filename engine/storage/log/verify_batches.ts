@@ -8,7 +8,7 @@ import type { ByteSource } from "../../io/object_store.ts";
 import { scans } from "../../io/scans.ts";
 import { Turn } from "../../io/async/turn.ts";
 import type { Boundary } from "../segment/verified_bytes.ts";
-import { headerAt } from "./batch_header.ts";
+import { LEGACY_BYTES_MAX, headerAt } from "./batch_header.ts";
 import { scanStored } from "./run_scan.ts";
 
 export interface VerifiedBatch {
@@ -39,8 +39,6 @@ interface OpenBatch {
 
 const STEP_BYTES = 512 * 1024;
 const TURN_MS = 0.5;
-/** A message of format 0 or 1 is verified in one piece. No producer could send a larger one. */
-const LEGACY_BYTES_MAX = 128 * 1024 * 1024;
 
 /** Shared because its rows are large. No caller uses them across an await. */
 let sharedScan: RunScan | null = null;

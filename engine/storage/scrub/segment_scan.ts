@@ -4,7 +4,7 @@ import type { Offset } from "../../core/model/offsets.ts";
 import { ATTRIBUTES_AT, BATCH_HEADER_BYTES, crcOf } from "../../core/model/record_batch.ts";
 import type { Scans } from "../../io/scans.ts";
 import type { EpochLine } from "../log/epoch_checkpoint.ts";
-import { hasValidChecksum, headerAt } from "../log/batch_header.ts";
+import { LEGACY_BYTES_MAX, hasValidChecksum, headerAt } from "../log/batch_header.ts";
 import type { BatchHeader } from "../log/batch_header.ts";
 import type { DamagedRange } from "../log/damage.ts";
 import { DamageTracker } from "./damage_tracker.ts";
@@ -23,9 +23,6 @@ export type ReadBytes = (position: number, length: number) => Promise<Uint8Array
 
 /** The size of one read. Verifying it blocks the event loop for tens of microseconds. */
 export const SCAN_CHUNK_BYTES = 256 * 1024;
-
-/** A message of format 0 or 1 is verified in one piece. No producer could send a larger one. */
-const LEGACY_BYTES_MAX = 128 * 1024 * 1024;
 
 /** The errors that a device or a checksumming file system returns for a bad block. */
 const BAD_BLOCK_CODES: ReadonlySet<string> = new Set(["EIO", "EBADMSG", "ENODATA", "EUCLEAN"]);

@@ -63,7 +63,9 @@ export class TailedFile implements SegmentFile {
 
   once<Result>(key: string, load: () => Promise<Result>): Promise<Result> {
     const loads = (this.#loads ??= new Map());
-    return loads.getOrInsertComputed(key, () => load().finally(() => loads.delete(key))) as Promise<Result>;
+    const running = loads.get(key) ?? load().finally(() => loads.delete(key));
+    loads.set(key, running);
+    return running as Promise<Result>;
   }
 
   noteDamage(position: number, end: number): void {
