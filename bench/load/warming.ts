@@ -1,8 +1,8 @@
 /** Detects the end of JIT warm-up, which takes seconds on a fast CPU and minutes on a slow one. */
 import { threadTimes } from "./machine.ts";
 
-/** JIT thread names of the JVM and JavaScriptCore, as Linux truncates them. */
-export const COMPILERS = /^(C[12] Compiler|JITWorker)/;
+/** JIT thread names of the JVM and JavaScriptCore, as Linux truncates them. The latter also mark for the collector. */
+export const COMPILERS = /^(C[12] Compiler|HelperThread)/;
 /** A fraction of one core. */
 export const COMPILING_SHARE_MAX = 0.05;
 

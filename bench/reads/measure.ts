@@ -1,4 +1,5 @@
 /** Measures one row: prepares each side, warms it up with the row's own slices, and takes the pairs. */
+import { SIDE_NAMES } from "../clients/table.ts";
 import { createTopic, deleteTopic } from "../load/admin.ts";
 import { evictPartition } from "../load/evict.ts";
 import { loopCpuSeconds, processCpuSeconds } from "../load/machine.ts";
@@ -52,8 +53,8 @@ async function warmUp(take: () => Promise<Sample>, secondsMax: number): Promise<
   await take();
   const endMs = performance.now() + secondsMax * 1_000;
   for (;;) {
-    const { jitSeconds, seconds } = await take();
-    if (jitSeconds <= COMPILING_SHARE_MAX * seconds || performance.now() > endMs) return;
+    const { cpuSeconds, jitSeconds } = await take();
+    if (jitSeconds <= COMPILING_SHARE_MAX * cpuSeconds || performance.now() > endMs) return;
   }
 }
 
@@ -89,7 +90,9 @@ async function timeRead(side: Side, clients: Clients, records: number, backlog: 
   const [cpu, loop, compilers] = [processCpuSeconds(pid), loopCpuSeconds(pid), compilerTimes(pid)];
   const { received, sent, ...figures } = JSON.parse(await clients("read", port, { records })) as Heard;
   const jitSeconds = compiledMsBetween(compilers, compilerTimes(pid)) / 1_000;
-  const [cpuSeconds, loopSeconds] = [processCpuSeconds(pid) - cpu - jitSeconds, loopCpuSeconds(pid) - loop];
+  // Bun's compiler threads also collect garbage, which is part of the work.
+  const cpuSeconds = processCpuSeconds(pid) - cpu - (side.name === SIDE_NAMES.kafka ? jitSeconds : 0);
+  const loopSeconds = loopCpuSeconds(pid) - loop;
   verify(received, backlog ?? sent!);
   return { ...figures, records: records * received.length, cpuSeconds, jitSeconds, loopSeconds };
 }

@@ -10,7 +10,7 @@ import type { Row } from "./rows.ts";
 export interface Sample extends Omit<Heard, "sent" | "received"> {
   /** Received by all groups together. */
   readonly records: number;
-  /** Of the broker, without the JIT compiler threads that their names identify. */
+  /** Of the broker, without the JVM's compiler threads. */
   readonly cpuSeconds: number;
   readonly jitSeconds: number;
   /** Of its main thread, which in Millrace runs the event loop. */
