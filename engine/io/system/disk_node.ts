@@ -9,7 +9,7 @@ import type { Native } from "../../../native/native.ts";
 import type { LockedFile } from "../../../native/system_locks.ts";
 import type { DiskFault } from "../../core/model/errors.ts";
 import type { Durations } from "../../core/base/durations.ts";
-import type { Cancel } from "../clock.ts";
+import { SystemClock, type Cancel } from "../clock.ts";
 import { NodeDirectReader } from "./direct_reader.ts";
 import type { DirectReader, DirectoryEntry, Disk, DiskFile, DiskLock, PathFacts, Soon } from "../disk.ts";
 import type { BatchScanner } from "../batch_scanner.ts";
@@ -73,7 +73,7 @@ export class NodeDisk implements Disk {
       ...options,
       opens: new OpenQueue(options.descriptors),
       latch: this.#latch,
-      reads: new ColdReads(options.native, this.#latch, this.volume),
+      reads: new ColdReads(options.native, this.#latch, this.volume, new SystemClock()),
       pace,
       writes: new WriteNumbers(),
       pendingSyncs: this.pendingSyncs,
