@@ -320,7 +320,8 @@ export class SharePartition {
   async #store(inFlight: InFlight, changed: readonly ChangedSpan[]): Promise<ErrorCode> {
     if (changed.length === 0) return ErrorCode.NONE;
     const written = this.#write(inFlight, changed);
-    this.#wake();
+    // Most acknowledgements at the end of the log leave nothing to take.
+    if (inFlight.nextFetchOffset < this.partition.highWatermark) this.#wake();
     this.#writeCount++;
     const refusal = await written;
     this.#writeCount--;

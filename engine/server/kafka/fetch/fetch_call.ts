@@ -1,5 +1,4 @@
 import { assert } from "../../../core/base/assert.ts";
-import { DiskFault } from "../../../core/model/errors.ts";
 import type { Cancel } from "../../../io/clock.ts";
 import { LOOKS_MAX } from "../../../storage/segment/pending_read.ts";
 import { FETCHED_AT_ONCE_PARTITIONS_MAX, PRESSED_FETCH_PARTITIONS_MAX } from "../../net/broker_limits.ts";
@@ -7,6 +6,7 @@ import { failCall } from "../call.ts";
 import type { Call, Caller, Reply } from "../call.ts";
 import type { FetchPartition, FetchSession } from "../fetch_session.ts";
 import { requestTurn } from "../turns.ts";
+import { LOADS_AT_ONCE, loadFor } from "./load.ts";
 import { isClosed } from "./plan_partition.ts";
 import { FetchResponse, chunksOf } from "./response.ts";
 import { ResponsePlan } from "./response_plan.ts";
@@ -16,8 +16,6 @@ import { openTerms, topicOf } from "./terms.ts";
 import type { FetchRequest, FetchTerms } from "./terms.ts";
 import { FetchWatch } from "./watch.ts";
 
-/** Disk reads that one request has in flight. */
-export const LOADS_AT_ONCE = 4;
 /** The heap that a parked fetch takes for each partition that it watches. */
 const PARKED_PARTITION_BYTES = 1024;
 /** How late a consumer may see records while there is no memory to park its fetch. */
@@ -179,20 +177,14 @@ export class FetchCall implements Patience {
   }
 
   async #load(): Promise<void> {
-    const { logger, requestMeter } = this.#call.services;
     const cold = this.#plan.planned.filter(({ plan }) => plan?.pending?.source === "disk").values();
     const visit = this.#visit;
-    requestMeter?.readCold();
+    this.#call.services.requestMeter?.readCold();
     // Pages may be evicted as fast as they are read, and loads that end at once would never let the timer fire.
     if (++this.#loadCount === LOOKS_MAX) this.#expiredMs = Infinity;
     const loadNext = async (): Promise<void> => {
       for (const { fetched, partition, plan } of cold) {
-        await plan!.pending!.loadOrFail().catch((error: unknown) => {
-          if (!(error instanceof DiskFault)) throw error;
-          const where = { topic: partition!.topic, partition: partition!.index };
-          logger.error("a fetch cannot read a partition", { ...where, reason: error.message });
-          (this.#unreadable ??= new Set()).add(fetched);
-        });
+        if (!(await loadFor(this.#call, partition!, plan!.pending!))) (this.#unreadable ??= new Set()).add(fetched);
         if (this.#visit !== visit) return;
       }
     };

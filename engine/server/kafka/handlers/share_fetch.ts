@@ -14,8 +14,8 @@
  *   say which records are the member's.
  */
 import { ErrorCode } from "../../../core/model/error_code.ts";
-import { DiskFault } from "../../../core/model/errors.ts";
 import { endOfTick } from "../../../io/async/turn.ts";
+import { within } from "../../../io/async/wait.ts";
 import type { Cancel } from "../../../io/clock.ts";
 import { LOOKS_MAX, type PendingRead } from "../../../storage/segment/pending_read.ts";
 import type { SharePartition, Taken } from "../../coordinators/share/share_partition.ts";
@@ -31,7 +31,7 @@ import type { Writer } from "../../../core/wire/writer.ts";
 import { decodeBody, failCall } from "../call.ts";
 import type { Call, Reply, ServedApi } from "../call.ts";
 import { leadersOf, whyMissing } from "../cluster_view.ts";
-import { LOADS_AT_ONCE } from "../fetch/fetch_call.ts";
+import { LOADS_AT_ONCE, loadFor } from "../fetch/load.ts";
 import { diskTimeoutMs } from "../fetch/stage.ts";
 import { GatheredRecords } from "../gathered_records.ts";
 import { READ_GROUP } from "../../security/needs.ts";
@@ -180,30 +180,31 @@ class ShareFetchCall implements Reply {
   // Fetching
 
   async #fetch(session: ShareSession): Promise<void> {
-    const { maxBytes, maxRecords, shareSessionEpoch } = this.#request;
+    const { maxBytes, maxRecords, maxWaitMs, shareSessionEpoch } = this.#request;
     const partitions = rotated([...session.partitions], shareSessionEpoch);
     const { clock, store } = this.#call.services;
-    await store.partitions.openLongLogs(
+    const sinceMs = clock.monotonicMs();
+    const diskDeadline = sinceMs + diskTimeoutMs(maxWaitMs, false);
+    const opening = store.partitions.openLongLogs(
       partitions.values().map(({ partition, topicId }) => [store.image.topicById(topicId), partition]),
     );
+    if (opening !== null && (await within(clock, diskDeadline - sinceMs, opening, () => "late")) === "late") return;
     // What is opened after the connection has ended would stay until the group's next session ends.
     const wanted = partitions.values().filter(() => !this.#isAbandoned);
     this.#fetched = await requestTurn(clock).map(wanted, (asked) => this.#open(asked));
     for (const { asked, errorCode } of this.#fetched) if (isUnknown(errorCode)) session.forget(asked);
-    let ready = await this.#loadFirst();
+    let ready = await this.#loadFirst(diskDeadline);
     if (maxRecords <= 0 || maxBytes <= 0 || this.#fetched.length === 0) return;
     // A new connection must not get around the wait.
     if ((this.#call.services.quotas?.chargeAcquired(this.#call, 0) ?? 0) > 0) return;
     const stopListening = this.#listen();
-    const { maxWaitMs } = this.#request;
-    const sinceMs = clock.monotonicMs();
     try {
       while (!this.#isAbandoned) {
         const nowMs = clock.monotonicMs();
         const deadline = sinceMs + (this.#isHurried ? 0 : maxWaitMs);
         this.#hasProgress = false;
         if (nowMs >= deadline || this.#isEnough(ready)) this.#take(ready);
-        const leftMs = (this.#loading.size > 0 ? sinceMs + diskTimeoutMs(maxWaitMs, false) : deadline) - nowMs;
+        const leftMs = (this.#loading.size > 0 ? diskDeadline : deadline) - nowMs;
         if (leftMs <= 0 || this.#fetched.some(hasNews)) break;
         await this.#progress(leftMs);
         ready = this.#fetched.filter(isReady);
@@ -241,9 +242,10 @@ class ShareFetchCall implements Reply {
 
   /**
    * Partitions that are loaded; if none is, the one that is loaded first, for it can be read at once. The
-   * others come with a later look.
+   * others come with a later look. None if the deadline passes first.
    */
-  async #loadFirst(): Promise<readonly Fetched[]> {
+  async #loadFirst(deadline: number): Promise<readonly Fetched[]> {
+    const { clock } = this.#call.services;
     const load = async (fetched: Fetched): Promise<Fetched> => {
       fetched.errorCode = await fetched.share!.load();
       this.#onProgress();
@@ -251,15 +253,18 @@ class ShareFetchCall implements Reply {
     };
     const loads: Promise<Fetched>[] = [];
     for (const fetched of this.#fetched.filter((one) => !isReady(one))) {
-      if (loads.push(load(fetched)) % LOADS_PER_TURN === 0) await endOfTick(this.#call.services.clock);
+      if (loads.push(load(fetched)) % LOADS_PER_TURN === 0) await endOfTick(clock);
     }
     const ready = this.#fetched.filter(isReady);
     if (ready.length > 0 || loads.length === 0) return ready;
-    return [await Promise.race(loads)];
+    const first = await within(clock, Math.max(0, deadline - clock.monotonicMs()), Promise.race(loads));
+    return first === undefined ? [] : [first];
   }
 
   #isEnough(ready: readonly Fetched[]): boolean {
     const { minBytes } = this.#request;
+    // Counting would read the same headers as taking.
+    if (minBytes <= 1) return true;
     const maxBytes = this.#maxBytes;
     let available = 0;
     for (const { errorCode, share } of ready) {
@@ -267,7 +272,7 @@ class ShareFetchCall implements Reply {
       available += share!.availableBytes(maxBytes);
       if (available > 0 && available >= Math.min(minBytes, maxBytes)) return true;
     }
-    return minBytes <= 0;
+    return false;
   }
 
   get #maxBytes(): number {
@@ -304,15 +309,11 @@ class ShareFetchCall implements Reply {
     if (this.#loading.size === LOADS_AT_ONCE || ++this.#loadCount > LOOKS_MAX) return;
     this.#loading.add(fetched);
     this.#call.services.requestMeter?.readCold();
-    void pending.loadOrFail()
-      .catch((error: unknown) => {
-        if (error instanceof DiskFault) fetched.errorCode = ErrorCode.KAFKA_STORAGE_ERROR;
-        else failCall(this.#call, error);
-      })
-      .then(() => {
-        this.#loading.delete(fetched);
-        this.#onProgress();
-      });
+    loadFor(this.#call, fetched.share!.partition, pending).then((isLoaded) => {
+      if (!isLoaded) fetched.errorCode = ErrorCode.KAFKA_STORAGE_ERROR;
+      this.#loading.delete(fetched);
+      this.#onProgress();
+    }, (error: unknown) => failCall(this.#call, error));
   }
 
   /** Until something may be available, the time is over, or the client is. */
