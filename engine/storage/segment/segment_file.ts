@@ -1,3 +1,4 @@
+import { ignore } from "../../io/async/wait.ts";
 import type { DirectReader, DiskFile, FileReader, Soon } from "../../io/disk.ts";
 import { VerifiedBytes } from "./verified_bytes.ts";
 
@@ -81,6 +82,17 @@ export class TailedFile implements SegmentFile {
     this.#verified?.forget(position - PAGE_BYTES_MAX, end, (from, count) => this.#isResident(from, count));
   }
 
+  /**
+   * Before a read off the loop. Returns what to call when it ends: if it goes to the disk, its readahead may bring back
+   * what is evicted while it is in flight.
+   */
+  #beginLoad(position: number, length: number): () => void {
+    this.#mayLoad(position, length);
+    const stored = this.storedLength(position, length);
+    const isCold = this.#verified === null || this.#file.hasEvicted(position, stored, position, position + stored);
+    return isCold ? () => this.#missed(position, length) : ignore;
+  }
+
   /** After a miss, which may have started the kernel's readahead already. */
   #missed(position: number, length: number): void {
     this.#verified?.forget(position, position + length + READAHEAD_REACH_BYTES);
@@ -141,15 +153,22 @@ export class TailedFile implements SegmentFile {
 
   async readLater(position: number, length: number, use: (bytes: Uint8Array) => void): Promise<void> {
     const stored = this.storedLength(position, length);
-    this.#mayLoad(position, length);
-    if (stored === length) return this.#file.readLater(position, length, use);
+    if (stored === length) return this.#readStored(position, length, use);
     // The tail is copied first, because it may be written out meanwhile.
     const bytes = new Uint8Array(length);
     const count = stored + this.#readTail(bytes, stored, length - stored, position + stored);
     if (stored === 0) return use(bytes.subarray(0, count));
-    return this.#file.readLater(position, stored, (piece) => {
+    return this.#readStored(position, stored, (piece) => {
       bytes.set(piece);
       use(bytes.subarray(0, piece.length < stored ? piece.length : count));
+    });
+  }
+
+  #readStored(position: number, length: number, use: (bytes: Uint8Array) => void): Promise<void> {
+    const endLoad = this.#beginLoad(position, length);
+    return this.#file.readLater(position, length, (bytes) => {
+      endLoad();
+      use(bytes);
     });
   }
 
@@ -183,8 +202,9 @@ export class TailedFile implements SegmentFile {
 
   warm(position: number, length: number, isExact?: boolean): Promise<void> {
     return this.once(`warm ${position} ${length}`, async () => {
-      this.#mayLoad(position, length);
+      const endLoad = this.#beginLoad(position, length);
       await this.#file.warm(position, length, isExact);
+      endLoad();
     });
   }
 

@@ -13,6 +13,7 @@ export const PRELUDES: Record<string, readonly Step[]> = {
   "behind a batch that is not committed": [...CAUGHT_UP, "fetch", "append"],
   "sent for one batch": [...CAUGHT_UP, "append", "commit", "fetch"],
   "sent for evicted batches": [...CAUGHT_UP, "append", "append", "commit", "evict", "fetch"],
+  "overtaken by a write": [...CAUGHT_UP, "append", "commit", "evict", "fetch", "append", "commit"],
 };
 
 /** Runs every script of `depth` steps after the prelude, and those that end sooner. Returns how many there are. */

@@ -41,11 +41,6 @@ export class ScriptedFetch {
   #client: ScriptedClient;
   #connection: "open" | "half closed" | "closed" = "open";
   #batchCount = 0;
-  /**
-   * The batches from here on were written while a read of their file was in flight. They get no flipped bit: that read
-   * would bring them back from the disk, and the broker would not learn that they had been evicted.
-   */
-  #writtenWhileReading = Infinity;
 
   constructor(setting: Setting, transitions: Transitions) {
     this.#setting = setting;
@@ -69,7 +64,7 @@ export class ScriptedFetch {
       "append other": !isDeleted,
       commit: !isDeleted && log.isLed && log.highWatermark < log.batches.length,
       evict: hasBatch && !log.isCold,
-      flip: hasBatch && isIntact && flipped >= log.start && flipped < this.#writtenWhileReading,
+      flip: hasBatch && isIntact && flipped >= log.start,
       read: this.#rig.hasHeldReads,
       open: logs.some(({ isOpen }) => !isOpen),
       // Recovery decides what becomes of a damaged log that is cut.
@@ -126,7 +121,6 @@ export class ScriptedFetch {
       case "read":
         rig.completeReads();
         log.isCold = false;
-        this.#writtenWhileReading = Infinity;
         return model.completed("loading");
       case "open":
         rig.completeOpening();
@@ -163,9 +157,6 @@ export class ScriptedFetch {
     const { batches, epoch } = log;
     if (log.highWatermark === batches.length) log.syncing = batches.length + 1;
     const batch = numberedBatch(this.#setting.batches, this.#batchCount++);
-    if (index === 0 && this.#rig.hasHeldReads) {
-      this.#writtenWhileReading = Math.min(this.#writtenWhileReading, batches.length);
-    }
     this.#rig.append(index, batch);
     batches.push(stamped(batch, batches.length, epoch));
   }
