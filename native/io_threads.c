@@ -24,7 +24,6 @@ enum {
 #define NO_LIMIT (1L << 62)
 /* As UNPACKED_NOW_BYTES_MAX in batch_preparation.ts. */
 #define SCAN_UNPACKED_MAX (128 << 10)
-#define CLOCK_MONOTONIC 1
 
 struct io_job {
   double kind, fd, position, length, flags, piece_count, result, unused;
@@ -50,12 +49,6 @@ struct io_threads {
   struct crc_tables tables;
   u8 zeros[DIRECT_ZERO_BYTES_MAX] __attribute__((aligned(4096)));
 };
-
-static i64 read_clock(void) {
-  i64 now[2] = {0, 0};
-  call(SYS_CLOCK_GETTIME, CLOCK_MONOTONIC, (i64)now, 0, 0, 0, 0);
-  return now[0] * 1000000000 + now[1];
-}
 
 #define O_CLOEXEC 02000000
 #define AT_FDCWD -100

@@ -9,6 +9,7 @@
  * Who owns what:
  *   a slab         the shard from DO_TAKE_SLAB to IS_SLAB_FULL; what IS_DATA names is JavaScript's at once
  *   a job          the shard from DO_SEND until `send_state` is SEND_IDLE, with its bytes, pinned memory and files
+ *                  (it pauses from IS_STALE to DO_RESUME)
  *   a slot's input the shard from DO_READ to IS_STOPPED
  *   a target       the shard that reads, until IS_FILLED or IS_STOPPED
  *   descriptors    JavaScript, which closes a socket when DO_STOP_AND_TELL and DO_CANCEL have been confirmed
@@ -38,6 +39,11 @@
 #define FRAME_BYTES_MAX (1u << 28)
 #define UNFRAMED (-1)
 #define SEND_PIECES_MAX 64
+/* A job that has waited for about half a second sends no file range until JavaScript has checked them again. */
+#define TICK_NS 125000000
+#define FRESH_TICKS 4
+/* No system call returns it. */
+#define JOB_IS_STALE 1
 /* A yield forfeits the rest of the time slice, so the slice is about one job long (bench/load, beside-ten). */
 #define YIELDING_SLICE_NS 400000
 
@@ -290,9 +296,12 @@ static void advance_job(struct slot *slot, i64 sent) {
   }
 }
 
-/* Returns 0 when the job is complete, -EAGAIN if it continues later, or another -errno. */
+static u32 read_ticks(void) { return (u32)(read_clock() / TICK_NS); }
+
+/* Returns 0 when the job is complete, -EAGAIN if it continues later, JOB_IS_STALE, or another -errno. */
 static i64 send_segments(struct shard *shard, struct slot *slot) {
   i64 turn = 0, result;
+  i32 is_stale = slot->blocked_at != 0 && read_ticks() - slot->blocked_at > FRESH_TICKS;
   while (slot->job_at < slot->job_end) {
     const struct segment *segment = segment_at(slot, slot->job_at);
     if (segment->file == SEGMENT_END) {
@@ -300,6 +309,7 @@ static i64 send_segments(struct shard *shard, struct slot *slot) {
       return result < 0 ? result : call(SYS_SHUTDOWN, slot->fd, SHUT_WR, 0, 0, 0, 0);
     }
     if (turn >= SEND_TURN_BYTES) return -ERR_AGAIN;
+    if (is_stale && !is_in_memory(segment)) return JOB_IS_STALE;
     result = is_in_memory(segment) ? send_memory(slot) : send_range(shard, slot, segment);
     if (result < 0) return result;
     turn += result;
@@ -308,10 +318,14 @@ static i64 send_segments(struct shard *shard, struct slot *slot) {
   return slot->tls ? tls_flush(slot) : 0;
 }
 
-static void end_job(struct shard *shard, struct slot *slot, i64 result) {
-  i32 id = slot->id;
+static void unblock(struct shard *shard, struct slot *slot) {
   if (slot->is_blocked) change_set(shard->writers, EPOLL_CTL_DEL, slot->fd, 0, 0);
   slot->is_blocked = 0;
+}
+
+static void end_job(struct shard *shard, struct slot *slot, i64 result) {
+  i32 id = slot->id;
+  unblock(shard, slot);
   if (result < 0) post(shard, IS_FAILED, id, (i32)result);
   else if (slot->tls && slot->job_kind != JOB_SMALL) tls_size_buffer(slot, 0);
   if (EXCHANGE(slot->send_state, SEND_IDLE) == SEND_WATCHED) post(shard, IS_SENT, id, 0);
@@ -332,7 +346,14 @@ static void run_job(struct shard *shard, struct slot *slot) {
   i32 job_kind = slot->job_kind;
   i64 result = send_segments(shard, slot);
   set_cork(slot, 0);
+  if (result == JOB_IS_STALE) {
+    unblock(shard, slot);
+    slot->blocked_at = 0;
+    post(shard, IS_STALE, slot->id, 0);
+    return;
+  }
   if (result == -ERR_AGAIN) {
+    if (slot->blocked_at == 0) slot->blocked_at = read_ticks();
     result = slot->is_blocked ? 0 : change_set(shard->writers, EPOLL_CTL_ADD, slot->fd, EPOLLOUT, (u64)slot);
     slot->is_blocked = result == 0;
     if (slot->is_blocked) return;
@@ -366,6 +387,7 @@ static void run_commands(struct shard *shard) {
     case DO_STOP: set_interest(shard, slot, 0); break;
     case DO_STOP_AND_TELL: stop_reading(shard, slot, IS_STOPPED, 0); break;
     case DO_SEND: begin_job(shard, slot, command->value); break;
+    case DO_RESUME: run_job(shard, slot); break;
     case DO_CANCEL:
       if (slot->is_blocked) end_job(shard, slot, -ERR_CANCELED);
       post(shard, IS_STOPPED, slot->id, 0);

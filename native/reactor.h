@@ -15,10 +15,10 @@
 /* A part of a file that is read at once, to be encrypted. */
 #define SCRATCH_BYTES (64 << 10)
 
-enum { DO_READ, DO_STOP, DO_STOP_AND_TELL, DO_SEND, DO_CANCEL, DO_TAKE_SLAB, DO_QUIT };
+enum { DO_READ, DO_STOP, DO_STOP_AND_TELL, DO_SEND, DO_CANCEL, DO_TAKE_SLAB, DO_QUIT, DO_RESUME };
 enum {
   IS_DATA, IS_SLAB_FULL, IS_ENDED, IS_FAILED, IS_SENT, IS_STOPPED, IS_ACCEPTABLE, IS_SECURED, IS_REFUSED, IS_FILLED,
-  IS_COPYING
+  IS_COPYING, IS_STALE
 };
 enum { SEND_IDLE, SEND_RUNNING, SEND_WATCHED };
 /* After a JOB_YIELDING, a thread yields its CPU to clients that wait for small responses. */
@@ -49,7 +49,9 @@ struct slot {
   i32 send_state, job_kind, job_sent;
   double job;
   /* Owned by the shard that runs the job. */
-  i32 job_at, job_end, segment_done, is_blocked, is_corked;
+  i32 job_at, job_end, segment_done;
+  u16 is_blocked, is_corked;
+  u32 blocked_at; /* in ticks, or 0 if the job has not waited. JavaScript sets the first value. */
   /* Owned by the shard that reads. */
   u32 interest;
   i32 is_secured, tls_has_more;

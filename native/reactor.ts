@@ -16,6 +16,9 @@ export type JobKind = (typeof JobKind)[keyof typeof JobKind];
 const SLOT_BYTES = 128;
 const SLOTS_A_MAPPING = 512;
 const [ID, FD, IS_LISTENER, SEND_STATE, JOB_KIND, JOB_SENT] = [0, 1, 2, 3, 4, 5];
+const BLOCKED_AT = 12;
+/** The first tick after the machine has started. */
+const LONG_AGO = 1;
 const [TARGET_LEFT, READ_MAX, READ_UNTIL] = [22, 23, 25];
 const [JOB_ADDRESS, TARGET_ADDRESS] = [3, 10];
 const [SEND_RUNNING, SEND_WATCHED] = [1, 2];
@@ -68,10 +71,11 @@ export class Slot {
   }
 
   /** Before Command.SEND. The shard reports the end of a job only if it is watched. */
-  setJob(address: number, kind: JobKind, isWatched: boolean): void {
+  setJob(address: number, kind: JobKind, isWatched: boolean, isStale: boolean): void {
     this.#doubles[JOB_ADDRESS] = address;
     this.#words[JOB_KIND] = kind;
     this.#words[JOB_SENT] = 0;
+    this.#words[BLOCKED_AT] = isStale ? LONG_AGO : 0;
     this.#words[SEND_STATE] = isWatched ? SEND_WATCHED : SEND_RUNNING;
   }
 

@@ -1,7 +1,16 @@
 import { memoryAt } from "./builtins.ts";
 import type { ShimSymbols } from "./symbols.ts";
 
-export const Command = { READ: 0, STOP: 1, STOP_AND_TELL: 2, SEND: 3, CANCEL: 4, TAKE_SLAB: 5, QUIT: 6 } as const;
+export const Command = {
+  READ: 0,
+  STOP: 1,
+  STOP_AND_TELL: 2,
+  SEND: 3,
+  CANCEL: 4,
+  TAKE_SLAB: 5,
+  QUIT: 6,
+  RESUME: 7,
+} as const;
 export type Command = (typeof Command)[keyof typeof Command];
 
 export const ShardEvent = {
@@ -16,6 +25,7 @@ export const ShardEvent = {
   REFUSED: 8,
   FILLED: 9,
   COPYING: 10,
+  STALE: 11,
 } as const;
 export type ShardEvent = (typeof ShardEvent)[keyof typeof ShardEvent];
 

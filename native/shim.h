@@ -138,6 +138,14 @@ __attribute__((packed))
 #endif
 ;
 
+#define CLOCK_MONOTONIC 1
+
+static i64 read_clock(void) {
+  i64 now[2] = {0, 0};
+  call(SYS_CLOCK_GETTIME, CLOCK_MONOTONIC, (i64)now, 0, 0, 0, 0);
+  return now[0] * 1000000000 + now[1];
+}
+
 static i64 min_i64(i64 a, i64 b) { return a < b ? a : b; }
 
 /*

@@ -1,7 +1,7 @@
 import type { Library } from "bun:ffi";
 
 /** Equal to ABI_VERSION in shim.c: raised together with every change of a signature below. */
-export const ABI_VERSION = 25;
+export const ABI_VERSION = 26;
 
 /**
  * The C functions as bun:ffi calls them. Every number travels as a double, which carries each integer up

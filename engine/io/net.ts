@@ -1,5 +1,5 @@
 import type { TlsMaterial } from "../../native/tls.ts";
-import type { FileReader } from "./disk.ts";
+import type { FileReader, Soon } from "./disk.ts";
 import type { Logger } from "./logger.ts";
 
 /**
@@ -39,6 +39,9 @@ export interface ListenOptions {
   /** For each connection, before any of its bytes; null turns it away. */
   accept(socket: Socket): SocketHandler | null;
 }
+
+/** Makes a file range fit to be sent again, because its pages may have been evicted. It fails if that is impossible. */
+export type Recheck = () => Soon<void>;
 
 export interface TlsListening {
   readonly identity: {
@@ -131,7 +134,8 @@ export interface SocketHandler {
    */
   readonly neededBytes?: number | undefined;
   /**
-   * Something that the socket had taken could not be read: FileTooShort or a DiskFault. `onClose` follows.
+   * Something that the socket had taken could not be read: FileTooShort, a DiskFault or the error of a Recheck.
+   * `onClose` follows.
    */
   onSendFailed?(error: Error): void;
   /** There is room again, after a write that took less than it was offered. May be spurious. */
@@ -180,7 +184,8 @@ export interface Socket extends SocketAddresses {
   write(bytes: Uint8Array, start: number, end: number): number;
   /**
    * Sends head[0, headBytes), then `length` > 0 bytes of the file from `position`. Returns what was
-   * taken of both together, or SOCKET_CLOSED, or FILE_TOO_SHORT.
+   * taken of both together, or SOCKET_CLOSED, or FILE_TOO_SHORT. A socket that reads the file later calls
+   * `recheck` if the range has had to wait.
    */
   sendFile(
     head: Uint8Array,
@@ -188,6 +193,7 @@ export interface Socket extends SocketAddresses {
     file: FileReader,
     position: number,
     length: number,
+    recheck?: Recheck,
   ): number;
   /** Some of what `onData` brought lies in memory that will be overwritten after `giveBack`. */
   readonly isLending?: boolean;

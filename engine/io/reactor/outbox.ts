@@ -3,6 +3,7 @@ import type { Slot } from "../../../native/reactor.ts";
 import { Command } from "../../../native/shard.ts";
 import { assert } from "../../core/base/assert.ts";
 import type { FileReader } from "../disk.ts";
+import type { Recheck } from "../net.ts";
 import type { Lane, Reactor } from "./reactor.ts";
 import { SendJob } from "./send_job.ts";
 
@@ -28,6 +29,7 @@ export class Outbox {
   /** Null if no job is running. It stays set until the event loop observes the completion. */
   #lane: Lane | null = null;
   #isWatched = false;
+  #isCanceled = false;
 
   constructor(reactor: Reactor, slot: Slot) {
     this.#reactor = reactor;
@@ -48,10 +50,10 @@ export class Outbox {
   }
 
   /** False: `next` is full. Throws the DiskFault of `borrow`. */
-  addFile(file: FileReader, position: number, length: number): boolean {
+  addFile(file: FileReader, position: number, length: number, recheck?: Recheck): boolean {
     const { files, filesMax } = this.#reactor.jobs;
     const hasFile = this.next.files.length + this.#running.files.length > 0;
-    return !(hasFile && files >= filesMax) && this.next.addFile(file, position, length);
+    return !(hasFile && files >= filesMax) && this.next.addFile(file, position, length, recheck);
   }
 
   /** True: a job runs, and its end will be reported. */
@@ -83,8 +85,14 @@ export class Outbox {
       if (reactor.yieldingJobs > 0) kind = JobKind.YIELDING;
       reactor.yieldingJobs = Math.max(0, reactor.yieldingJobs - 1);
     }
-    this.#slot.setJob(job.address, kind, this.#isWatched);
+    this.#slot.setJob(job.address, kind, this.#isWatched, job.isStale);
     reactor.command(lane, Command.SEND, this.#slot, job.seal());
+  }
+
+  /** After ShardEvent.STALE. Rejects if a file range must not be sent. */
+  async resume(): Promise<void> {
+    await this.#running.recheck();
+    if (!this.#isCanceled) this.#reactor.command(this.#lane!, Command.RESUME, this.#slot);
   }
 
   /** The shard is done with the job. */
@@ -97,6 +105,7 @@ export class Outbox {
 
   /** Discards unsent data. Returns true if a shard will confirm with ShardEvent.STOPPED. */
   cancel(): boolean {
+    this.#isCanceled = true;
     this.next.clear();
     if (this.#lane !== null) this.#reactor.command(this.#lane, Command.CANCEL, this.#slot);
     return this.#lane !== null;

@@ -6,7 +6,7 @@ import type { FileReader } from "../disk.ts";
 import { LEAVING_BYTES_MAX, LEAVING_MS_MAX, HANDSHAKE_MS_MAX } from "../leaving.ts";
 import type { LeavingCount } from "../leaving.ts";
 import { FileTooShort, SLOW_HANDSHAKE, SOCKET_CLOSED, logReset } from "../net.ts";
-import type { PeerIdentity, Socket, SocketAddresses, SocketHandler } from "../net.ts";
+import type { PeerIdentity, Recheck, Socket, SocketAddresses, SocketHandler } from "../net.ts";
 import { Inbox } from "./inbox.ts";
 import { BULK_BYTES_MIN, Outbox } from "./outbox.ts";
 import type { ThreadCounts } from "../placement.ts";
@@ -219,10 +219,17 @@ export class ReactorSocket implements Socket, Member {
     return taken;
   }
 
-  sendFile(head: Uint8Array, headBytes: number, file: FileReader, position: number, length: number): number {
+  sendFile(
+    head: Uint8Array,
+    headBytes: number,
+    file: FileReader,
+    position: number,
+    length: number,
+    recheck?: Recheck,
+  ): number {
     const taken = this.write(head, 0, headBytes);
     if (taken < headBytes) return taken;
-    const isTaken = this.#outbox.addFile(file, position, length);
+    const isTaken = this.#outbox.addFile(file, position, length, recheck);
     this.#wrote(isTaken);
     return isTaken ? taken + length : taken;
   }
@@ -328,6 +335,7 @@ export class ReactorSocket implements Socket, Member {
     if (kind === ShardEvent.SENT) return this.#sent();
     if (kind === ShardEvent.STOPPED) return --this.#stops === 0 ? this.#stopped() : undefined;
     if (this.#phase === "closing") return;
+    if (kind === ShardEvent.STALE) return void this.#outbox.resume().catch((error: Error) => this.#sendFailed(error));
     if (kind === ShardEvent.SECURED) return this.#requestStop();
     if (kind === ShardEvent.ENDED) {
       if (this.#peerEnd === "open") this.#peerEnd = "untold";
@@ -337,11 +345,15 @@ export class ReactorSocket implements Socket, Member {
     const code = this.#isRefused ? "" : errnoName(value);
     const path = this.#outbox.files[0]?.path ?? "";
     const fault = code === "EIO" ? new DiskFault("sendfile", path, code) : null;
-    if (code === "ENODATA" || fault !== null) {
-      this.#guarded(() => this.#handler?.onSendFailed?.(fault ?? new FileTooShort()));
-    } else if (!this.#isRefused && !PEER_IS_GONE.has(code)) {
+    if (code === "ENODATA" || fault !== null) return this.#sendFailed(fault ?? new FileTooShort());
+    if (!this.#isRefused && !PEER_IS_GONE.has(code)) {
       return this.fail(path === "" ? code : `${code} while sending ${path}`);
     }
+    this.abort();
+  }
+
+  #sendFailed(error: Error): void {
+    this.#guarded(() => this.#handler?.onSendFailed?.(error));
     this.abort();
   }
 

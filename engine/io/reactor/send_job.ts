@@ -1,6 +1,7 @@
 import { addressOf, addressOfView } from "../../../native/builtins.ts";
 import { assert } from "../../core/base/assert.ts";
 import type { FileReader } from "../disk.ts";
+import type { Recheck } from "../net.ts";
 import { PINNED_BYTES_MIN, Pins } from "../pins.ts";
 
 /** As `struct segment` in reactor.h. */
@@ -20,6 +21,9 @@ const LOOPED_BYTES_MAX = 96;
 const UNCOPIED_BYTES_MAX = 4 * 1024 * 1024;
 /** Clients that do not read keep their jobs' pins. Once all jobs pin this much memory, they copy. */
 const PINNED_BYTES_MAX = 32 * 1024 * 1024;
+
+/** As FRESH_TICKS in reactor.c, for the time before a job starts. */
+const FRESH_MS = 500;
 
 class JobBuffer {
   readonly sizeIndex: number;
@@ -80,6 +84,8 @@ export class SendJob {
   sendBytes = 0;
   uncopiedBytes = 0;
   readonly files: FileReader[] = [];
+  readonly #rechecks: Recheck[] = [];
+  #firstFileAtMs = 0;
   readonly #resources: JobResources;
   #buffer: JobBuffer | null = null;
   #pins: Pins | null = null;
@@ -97,6 +103,14 @@ export class SendJob {
   /** True if the job holds no scarce resource: no file, no pin, and only the smallest buffer. */
   get isLight(): boolean {
     return this.uncopiedBytes === 0 && this.#buffer!.sizeIndex === 0;
+  }
+
+  get isStale(): boolean {
+    return this.files.length > 0 && performance.now() - this.#firstFileAtMs > FRESH_MS;
+  }
+
+  async recheck(): Promise<void> {
+    await Promise.all(this.#rechecks.map(async (recheck) => recheck()));
   }
 
   /** Returns the number of bytes accepted. */
@@ -126,10 +140,11 @@ export class SendJob {
   }
 
   /** False: the job is full. Throws the DiskFault of `borrow`. */
-  addFile(file: FileReader, position: number, length: number): boolean {
+  addFile(file: FileReader, position: number, length: number, recheck?: Recheck): boolean {
     if (!this.#takesUncopied()) return false;
     this.#addUncopied(file.borrow(), position, length);
-    this.files.push(file);
+    if (this.files.push(file) === 1) this.#firstFileAtMs = performance.now();
+    if (recheck !== undefined) this.#rechecks.push(recheck);
     this.#resources.files++;
     return true;
   }
@@ -165,6 +180,7 @@ export class SendJob {
   clear(): void {
     while (this.files.length > 0) {
       this.files.pop()!.giveBack();
+      this.#rechecks.pop();
       this.#resources.files--;
     }
     this.#resources.pinnedBytes -= this.#pins?.bytes ?? 0;

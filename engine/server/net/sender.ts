@@ -179,7 +179,9 @@ export class Sender {
       return false;
     }
     this.#readyTo = Math.max(this.#readyTo, position + length);
-    const taken = this.#socket.sendFile(head, head.length, range.file, position, length);
+    const ranges = this.#ranges;
+    const recheck = () => (ranges.isReady(range, position, length) ? undefined : ranges.load(range, position + length));
+    const taken = this.#socket.sendFile(head, head.length, range.file, position, length, recheck);
     return this.#advance(taken, head.length + length);
   }
 

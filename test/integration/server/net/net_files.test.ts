@@ -9,6 +9,7 @@ import { join } from "node:path";
 import type { Socket as BunSocket } from "bun";
 import { loadNative } from "../../../../native/native.ts";
 import { Sender } from "../../../../engine/server/net/sender.ts";
+import type { RangeLoader } from "../../../../engine/server/net/sender.ts";
 import { CACHED_RANGES, rangeIn } from "../../../support/cached_ranges.ts";
 import { FILE_CLOSED } from "../../../../engine/io/disk.ts";
 import type { DiskFile } from "../../../../engine/io/disk.ts";
@@ -60,7 +61,12 @@ interface Served {
 }
 
 /** A listener that sends each connection its range, in the order in which they come. */
-function serve(net: SystemNet, source: () => DiskFile, isShort = false): { listener: Listener; served: Served[] } {
+function serve(
+  net: SystemNet,
+  source: () => DiskFile,
+  isShort = false,
+  ranges: RangeLoader = CACHED_RANGES,
+): { listener: Listener; served: Served[] } {
   const served: Served[] = [];
   const accept = (socket: Socket): SocketHandler => {
     const { promise, resolve } = Promise.withResolvers<string>();
@@ -68,7 +74,7 @@ function serve(net: SystemNet, source: () => DiskFile, isShort = false): { liste
       resolve(String(error));
       socket.close();
     };
-    const sender = new Sender(socket, CACHED_RANGES, { onIdle() {}, onBroken });
+    const sender = new Sender(socket, ranges, { onIdle() {}, onBroken });
     const { head, position, length } = rangeOf(served.length, isShort);
     sender.add(head);
     sender.addFile(rangeIn(source(), position, length));
@@ -151,6 +157,36 @@ describe.each(REACTOR_NETS)("%s", (netName, net) => {
     const readers = await readersOf(listener.port, 12);
     await expectAll(readers);
     await until(() => served.every(({ sender, socket }) => sender.isIdle && socket.pendingBytes === 0), "all has left");
+    listener.stop();
+    await expectNothingLeft(readers);
+  });
+
+  test("ranges that have waited for a stalled reader are loaded again, and not sent if that fails", async () => {
+    const queuedAt = FILE_BYTES - 300_000;
+    const badPositions = [rangeOf(1, false).position, queuedAt];
+    const loaded: number[] = [];
+    let isEvicted = false;
+    const { listener, served } = serve(net, () => file, false, {
+      isReady: ({ position }) => !isEvicted || loaded.includes(position),
+      async load({ position }) {
+        if (badPositions.includes(position)) throw new Error("damaged");
+        loaded.push(position);
+      },
+    });
+    const readers: Reader[] = [];
+    for (let index = 0; index < 3; index++) readers.push(await new Reader(false).connect(listener.port, true));
+    await until(() => served.length === 3 && served.every(({ sender }) => sender.isIdle), "the sockets have all");
+    served[2]!.sender.addFile(rangeIn(file, queuedAt, 300_000));
+    served[2]!.sender.send();
+    const staleAtMs = performance.now() + 700;
+    await until(() => performance.now() > staleAtMs, "the jobs are stale");
+    isEvicted = true;
+    for (const { socket } of readers) socket!.resume();
+    await expectAll(readers.slice(0, 1));
+    expect(loaded).toContain(rangeOf(0, false).position);
+    expect(await Promise.all([served[1]!.over, served[2]!.over])).toEqual(["Error: damaged", "Error: damaged"]);
+    expect(readers[1]!.received).toBeLessThan(expectedOf(1, false).length);
+    expect(readers[2]!.received).toBeLessThanOrEqual(expectedOf(2, false).length);
     listener.stop();
     await expectNothingLeft(readers);
   });
