@@ -200,6 +200,39 @@ EXPORT double mr_lock(double fd) {
   return (double)call(SYS_FCNTL, (i32)fd, F_OFD_SETLK, (i64)&lock, 0, 0, 0);
 }
 
+#define IN_NONBLOCK_CLOEXEC (04000 | 02000000)
+#define IN_OPEN_ONESHOT (0x20 | 0x80000000L)
+#define F_SETSIG 10
+#define F_SETLEASE 1024
+#define F_UNLCK 2
+#define SIGURG 23
+
+EXPORT double mr_open_watcher(void) { return (double)call(SYS_INOTIFY_INIT, IN_NONBLOCK_CLOEXEC, 0, 0, 0, 0, 0); }
+
+EXPORT double mr_unwatch_opens(double watcher, double watch) {
+  return (double)call(SYS_INOTIFY_RM_WATCH, (i32)watcher, (i32)watch, 0, 0, 0, 0);
+}
+
+/*
+ * The watch misses those who have the file open or mapped already, but the kernel grants a write lease only if there
+ * are none. An open during the lease sends a signal: SIGURG is ignored by default, while SIGIO would end the process.
+ */
+EXPORT double mr_watch_opens(double watcher, double fd, const char *path) {
+  i64 result, watch = call(SYS_INOTIFY_ADD_WATCH, (i32)watcher, (i64)path, IN_OPEN_ONESHOT, 0, 0, 0);
+  if (watch < 0) return (double)watch;
+  result = call(SYS_FCNTL, (i32)fd, F_SETSIG, SIGURG, 0, 0, 0);
+  if (result == 0) result = call(SYS_FCNTL, (i32)fd, F_SETLEASE, F_WRLCK, 0, 0, 0);
+  if (result == 0) result = call(SYS_FCNTL, (i32)fd, F_SETLEASE, F_UNLCK, 0, 0, 0);
+  if (result < 0) mr_unwatch_opens(watcher, (double)watch);
+  return (double)(result < 0 ? result : watch);
+}
+
+EXPORT double mr_next_ended_watch(double watcher) {
+  i32 event[4]; /* struct inotify_event, which has no name for a watch on a file */
+  i64 result = call(SYS_READ, (i32)watcher, (i64)event, sizeof event, 0, 0, 0);
+  return (double)(result < 0 ? result : event[0] < 0 ? 0 : event[0]);
+}
+
 EXPORT double mr_dup(double fd) { return (double)call(SYS_FCNTL, (i32)fd, F_DUPFD_CLOEXEC, 3, 0, 0, 0); }
 
 /* Not repeated when interrupted: the descriptor is gone all the same. */

@@ -116,6 +116,16 @@ export interface Native {
    * somebody else holds it. Closing the file releases it. Throws NativeError.
    */
   lockFile(fd: number): boolean;
+  /** An inotify descriptor for the next three calls. The caller closes it. */
+  openWatcher(): number;
+  /**
+   * The id, above 0, of a watch that ends when anybody opens the file. -EAGAIN: it is open elsewhere already. -EACCES:
+   * another user owns it.
+   */
+  watchOpens(watcherFd: number, fd: number): number;
+  unwatchOpens(watcherFd: number, watch: number): number;
+  /** The id of a watch that has ended, perhaps not for the first time. 0: events were lost. -EAGAIN: there is none. */
+  nextEndedWatch(watcherFd: number): number;
 
   // Sockets: -EAGAIN when nothing could move
 

@@ -147,6 +147,22 @@ export class PortableNative {
     return -ENOSYS;
   }
 
+  openWatcher(): number {
+    return -ENOSYS;
+  }
+
+  watchOpens(_watcherFd: number, _fd: number): number {
+    return -ENOSYS;
+  }
+
+  unwatchOpens(_watcherFd: number, _watch: number): number {
+    return -ENOSYS;
+  }
+
+  nextEndedWatch(_watcherFd: number): number {
+    return -ENOSYS;
+  }
+
   residentNowait(_fd: number, _position: number, _length: number): number {
     return -ENOSYS;
   }

@@ -13,7 +13,7 @@
 #include "node_api.c"
 
 /* Raised with every change of a signature here; symbols.ts carries the same number. */
-#define ABI_VERSION 26
+#define ABI_VERSION 27
 
 /* The handshake: the first call after loading. */
 EXPORT double mr_open(void) { return ABI_VERSION; }

@@ -283,6 +283,27 @@ export class ShimNative {
     return true;
   }
 
+  openWatcher(): number {
+    return this.#c.mr_open_watcher();
+  }
+
+  watchOpens(watcherFd: number, fd: number): number {
+    assertFd(watcherFd);
+    assertFd(fd);
+    // Looking up the file's own name could wait for the disk.
+    return this.#c.mr_watch_opens(watcherFd, fd, new TextEncoder().encode(`/proc/self/fd/${fd}\0`));
+  }
+
+  unwatchOpens(watcherFd: number, watch: number): number {
+    assertFd(watcherFd);
+    return this.#c.mr_unwatch_opens(watcherFd, watch);
+  }
+
+  nextEndedWatch(watcherFd: number): number {
+    assertFd(watcherFd);
+    return this.#c.mr_next_ended_watch(watcherFd);
+  }
+
   send(socketFd: number, bytes: Uint8Array, at: number, length: number): number {
     assertFd(socketFd);
     assertRange(bytes, at, length);

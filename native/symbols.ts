@@ -1,7 +1,7 @@
 import type { Library } from "bun:ffi";
 
 /** Equal to ABI_VERSION in shim.c: raised together with every change of a signature below. */
-export const ABI_VERSION = 26;
+export const ABI_VERSION = 27;
 
 /**
  * The C functions as bun:ffi calls them. Every number travels as a double, which carries each integer up
@@ -31,6 +31,10 @@ export const SHIM_SYMBOLS = {
   mr_mmap: { args: ["f64", "f64"], returns: "f64" },
   mr_munmap: { args: ["f64", "f64"], returns: "f64" },
   mr_lock: { args: ["f64"], returns: "f64" },
+  mr_open_watcher: { args: [], returns: "f64" },
+  mr_watch_opens: { args: ["f64", "f64", "ptr"], returns: "f64" },
+  mr_unwatch_opens: { args: ["f64", "f64"], returns: "f64" },
+  mr_next_ended_watch: { args: ["f64"], returns: "f64" },
   mr_dup: { args: ["f64"], returns: "f64" },
   mr_close: { args: ["f64"], returns: "f64" },
   mr_send: { args: ["f64", "ptr", "f64", "f64"], returns: "f64" },

@@ -221,6 +221,13 @@ export interface DiskFile extends FileReader {
    * read, and is cheap enough to come before each, because a busy file's stretches are checked only now and then.
    */
   hasEvicted(position: number, length: number, start: number, end: number): boolean;
+  /**
+   * Whether another process may have read evicted pages back since the last true answer. It is up to about a second
+   * late, and says so every second unless `watchOpens` has succeeded.
+   */
+  mayBeReloaded(): boolean;
+  /** Tries to have the system report who opens the file. Watches are scarce. */
+  watchOpens(): void;
   /** Makes the empty file. "refuse": EEXIST when it is there; "keep": then nothing is done. */
   create(ifThere?: "refuse" | "keep"): void;
   createSoon(ifThere?: "refuse" | "keep"): Soon<void>;

@@ -16,6 +16,7 @@ import { isUnavailable } from "../../../native/refusals.ts";
 import { assert } from "../../core/base/assert.ts";
 import { DiskFault } from "../../core/model/errors.ts";
 import { DIRECT_BLOCK_BYTES, FILE_CLOSED, WriteFault } from "../disk.ts";
+import { CacheTrust } from "./cache_trust.ts";
 import type { ColdRead, ColdReads } from "./cold_reads.ts";
 import type { DiskFile, Reservation, Soon } from "../disk.ts";
 import { DescriptorSlot } from "./disk_descriptors.ts";
@@ -95,6 +96,7 @@ export class NodeDiskFile implements DiskFile {
   #seen: { readonly sinceMs: number; checks: number; ends: Map<number, number> | null } | null = null;
   /** The descriptor on which readahead is off, or -1. */
   #exactFd = -1;
+  #trust: CacheTrust | null = null;
 
   constructor(path: string, context: FileContext) {
     this.#context = context;
@@ -440,6 +442,15 @@ export class NodeDiskFile implements DiskFile {
     return false;
   }
 
+  mayBeReloaded(): boolean {
+    const nowMs = performance.now();
+    return (this.#trust ??= new CacheTrust(this.#context.native, nowMs)).hasLapsed(nowMs);
+  }
+
+  watchOpens(): void {
+    if (this.#slot.fd >= 0 && !this.isClosed) this.#trust?.watch(this.#slot.fd);
+  }
+
   evict(start: number, end: number): void {
     this.#context.native.fadvise(this.#use(), start, end - start, FADVISE_DONTNEED);
   }
@@ -450,7 +461,12 @@ export class NodeDiskFile implements DiskFile {
   }
 
   readLater(position: number, length: number, use: (bytes: Uint8Array) => void): Promise<void> {
-    return this.#opened((fd) => this.#context.reads.read(this.#coldRead(fd, position, length, false), use));
+    const beganMs = performance.now();
+    const timed = (bytes: Uint8Array): void => {
+      this.#trust?.noteRead(performance.now() - beganMs);
+      use(bytes);
+    };
+    return this.#opened((fd) => this.#context.reads.read(this.#coldRead(fd, position, length, false), timed));
   }
 
   #coldRead(fd: number, position: number, length: number, isExact: boolean): ColdRead {
@@ -541,6 +557,7 @@ export class NodeDiskFile implements DiskFile {
   }
 
   close(): void {
+    this.#trust?.close();
     this.#context.descriptors.drop(this.#slot);
   }
 

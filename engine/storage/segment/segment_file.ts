@@ -59,7 +59,7 @@ export class TailedFile implements SegmentFile {
   }
 
   get verified(): VerifiedBytes {
-    return (this.#verified ??= new VerifiedBytes());
+    return (this.#verified ??= new VerifiedBytes(this.#file));
   }
 
   once<Result>(key: string, load: () => Promise<Result>): Promise<Result> {

@@ -1,5 +1,6 @@
 import { assert } from "../../core/base/assert.ts";
 import type { Offset } from "../../core/model/offsets.ts";
+import type { DiskFile } from "../../io/disk.ts";
 
 /** A place between two batches of a file. */
 export interface Boundary {
@@ -13,13 +14,15 @@ interface Run {
   start: number;
   position: number;
   nextOffset: Offset;
-  readonly sinceMs: number;
 }
 
-/** Another process may read evicted pages back, and nothing tells this one. */
-export const VERIFIED_FOR_MS = 10 * 60_000;
-/** A run is forgotten as a whole, so it stops growing at this age or size. */
-const RUN_MS_MAX = 60_000;
+type WatchedFile = Pick<DiskFile, "mayBeReloaded" | "watchOpens">;
+
+/** A smaller file gets no watch, because verifying it again costs little. */
+const WATCHED_BYTES_MIN = 256 * 1024;
+/** Lookups are linear, and each scattered read leaves a run. */
+const RUNS_MAX = 1024;
+/** A run is forgotten as a whole, so it stops growing at this size. */
 const RUN_BYTES_MAX = 64 * 1024 * 1024;
 /** Readers retry at once, and must not have the same bad batch read each time. */
 export const DAMAGED_FOR_MS = 5_000;
@@ -27,17 +30,21 @@ export const DAMAGED_FOR_MS = 5_000;
 /**
  * VerifiedBytes: the batches of one file that are known to be intact in the page cache, because this process has
  * written or verified them, and has seen none of them evicted since. Cached alone is not enough: the kernel's
- * readahead and other readers bring in pages that nobody has verified.
+ * readahead and other readers bring in pages that nobody has verified. If that may have been another process, `advanceTo`,
+ * `covers` and `add` forget everything.
  *
  * Owner: a segment's file, which reports every read that may go to the disk. `advanceTo` tells it the time.
  */
 export class VerifiedBytes {
+  readonly #file: WatchedFile;
   /** Ascending, and without overlaps. */
   #runs: Run[] = [];
   #nowMs = 0;
-  /** No run is older. */
-  #oldestMs = Infinity;
   #damage: { readonly position: number; readonly sinceMs: number } | null = null;
+
+  constructor(file: WatchedFile) {
+    this.#file = file;
+  }
 
   /** Where the last verification has met a bad batch, or -1. */
   get damagedAt(): number {
@@ -51,9 +58,11 @@ export class VerifiedBytes {
   advanceTo(nowMs: number): void {
     this.#nowMs = nowMs;
     if (this.#damage !== null && nowMs - this.#damage.sinceMs >= DAMAGED_FOR_MS) this.#damage = null;
-    if (nowMs - this.#oldestMs < VERIFIED_FOR_MS) return;
-    this.#runs = this.#runs.filter(({ sinceMs }) => nowMs - sinceMs < VERIFIED_FOR_MS);
-    this.#oldestMs = this.#runs.reduce((oldest, { sinceMs }) => Math.min(oldest, sinceMs), Infinity);
+    this.#forgetIfReloaded();
+  }
+
+  #forgetIfReloaded(): void {
+    if (this.#file.mayBeReloaded()) this.#runs = [];
   }
 
   /** The run that has this byte, if it is verified. */
@@ -72,21 +81,24 @@ export class VerifiedBytes {
   }
 
   covers(start: number, end: number): boolean {
+    this.#forgetIfReloaded();
     return (this.endFrom(start)?.position ?? start) >= end;
   }
 
   add(start: number, end: number, nextOffset: Offset): void {
     assert(start < end, "no bytes were verified", start, end);
+    this.#forgetIfReloaded();
+    if (this.#runs.length >= RUNS_MAX) this.#runs = [];
+    if (end >= WATCHED_BYTES_MIN) this.#file.watchOpens();
     const runs = this.#runs;
     let index = this.#indexAt(start);
     const before = index < 0 || runs[index]!.position < start ? null : runs[index]!;
     if (before !== null && before.position >= end) return;
-    if (before !== null && this.#nowMs - before.sinceMs < RUN_MS_MAX && end - before.start <= RUN_BYTES_MAX) {
+    if (before !== null && end - before.start <= RUN_BYTES_MAX) {
       before.position = end;
       before.nextOffset = nextOffset;
     } else {
-      runs.splice(++index, 0, { start: before?.position ?? start, position: end, nextOffset, sinceMs: this.#nowMs });
-      this.#oldestMs = Math.min(this.#oldestMs, this.#nowMs);
+      runs.splice(++index, 0, { start: before?.position ?? start, position: end, nextOffset });
     }
     while (index + 1 < runs.length && runs[index + 1]!.start < end) {
       if (runs[index + 1]!.position <= end) runs.splice(index + 1, 1);

@@ -232,6 +232,22 @@ export function filesContract(native: Native): void {
       });
     });
 
+    test("a watch needs a file that nobody else has open, and ends when somebody opens it", () => {
+      const watcher = native.openWatcher();
+      if (native.build === "off") return expect(watcher).toBe(-ENOSYS);
+      withFile(patternBytes(1), (fd, path) => {
+        const watch = native.watchOpens(watcher, fd);
+        expect(watch).toBeGreaterThan(0);
+        expect(native.nextEndedWatch(watcher)).toBe(-EAGAIN);
+        const other = openSync(path, "r");
+        expect(native.nextEndedWatch(watcher)).toBe(watch);
+        expect(native.watchOpens(watcher, fd)).toBe(-EAGAIN);
+        closeSync(other);
+        expect(native.unwatchOpens(watcher, native.watchOpens(watcher, fd))).toBe(0);
+      });
+      native.close(watcher);
+    });
+
     test("a written range is resident, or nobody can tell", () => {
       withFile(patternBytes(16 * 4096 + 5), (fd) => {
         const answer = native.isResident(fd, 0, 16 * 4096 + 5);

@@ -216,6 +216,13 @@ export class SimulatedFile implements DiskFile {
     return !this.isResident();
   }
 
+  /** No other process reads a simulated disk. */
+  mayBeReloaded(): boolean {
+    return false;
+  }
+
+  watchOpens(): void {}
+
   isResident(): boolean {
     this.#checkOpen("read");
     return !this.#inode().isCold;

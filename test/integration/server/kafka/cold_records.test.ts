@@ -1,6 +1,6 @@
 /** What a real page cache has lost is verified before a consumer gets it, whoever has brought it back. */
 import { afterEach, beforeEach, describe, expect, spyOn, test } from "bun:test";
-import { closeSync, fstatSync, fsyncSync, openSync, readFileSync, writeSync } from "node:fs";
+import { closeSync, fstatSync, fsyncSync, openSync, readFileSync, readSync, writeSync } from "node:fs";
 import type { Client } from "../../../../engine/cluster/client/client.ts";
 import { incrementalAlterConfigs } from "../../../../engine/cluster/store/metadata_changes.ts";
 import type { Uuid } from "../../../../engine/core/base/uuid.ts";
@@ -9,10 +9,10 @@ import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import type { Offset, TimestampMs } from "../../../../engine/core/model/offsets.ts";
 import { fetchRequest, fetchResponse } from "../../../../engine/core/wire/api/01_fetch.ts";
 import { LeapingClock } from "../../../../engine/io/leaping_clock.ts";
+import { CacheTrust } from "../../../../engine/io/system/cache_trust.ts";
 import { NodeDiskFile } from "../../../../engine/io/system/disk_node_file.ts";
 import { SENDABLE_RANGES } from "../../../../engine/storage/read/verify_range.ts";
 import { TailedFile } from "../../../../engine/storage/segment/segment_file.ts";
-import { VERIFIED_FOR_MS } from "../../../../engine/storage/segment/verified_bytes.ts";
 import { FADVISE_DONTNEED } from "../../../../native/native.ts";
 import { batchOf, codecs, native, startTestBroker, until } from "../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../support/broker/harness.ts";
@@ -49,8 +49,8 @@ const label = (offset: number) => `payment ${offset}: 1000 EUR`;
 const labels = (from: number, to: number) => Array.from({ length: to - from }, (_, index) => label(from + index));
 const labelOf = (value: string) => value.replace(/\.+$/, "");
 
-async function fill(valueBytes: number, count = COUNT): Promise<void> {
-  for (let offset = 0; offset < count; offset++) {
+async function fill(valueBytes: number, count = COUNT, from = 0): Promise<void> {
+  for (let offset = from; offset < count; offset++) {
     partition().append(
       [batchOf([label(offset).padEnd(valueBytes, ".")], { timestamp: Date.now() + offset })],
       "client",
@@ -61,12 +61,24 @@ async function fill(valueBytes: number, count = COUNT): Promise<void> {
 
 async function evict(flips: boolean): Promise<void> {
   const fd = openSync(path(), "r+");
+  await evictBy(fd, flips);
+  closeSync(fd);
+}
+
+async function evictBy(fd: number, flips: boolean): Promise<void> {
   if (flips) writeSync(fd, "9", readFileSync(fd).indexOf(label(BAD)) + label(BAD).indexOf("1000"));
   fsyncSync(fd);
   const pages = Array.from({ length: Math.ceil(fstatSync(fd).size / 4096) }, (_, page) => 4096 * page);
   const isEvicted = () => !pages.some((position) => native.isResident(fd, position, 1, true));
   await until(() => native.fadvise(fd, 0, 0, FADVISE_DONTNEED) === 0 && isEvicted(), "it is evicted");
-  closeSync(fd);
+}
+
+/** Files measure their trust by the machine's clock, which `clock` does not move. */
+function later(ms: number): Disposable {
+  const { hasLapsed } = CacheTrust.prototype;
+  return spyOn(CacheTrust.prototype, "hasLapsed").mockImplementation(function (this: CacheTrust, nowMs) {
+    return hasLapsed.call(this, nowMs + ms);
+  });
 }
 
 async function consume(from: number, to = COUNT, partitionMaxBytes = 1 << 20) {
@@ -128,10 +140,19 @@ describe.skipIf(!native.capabilities.threads).each([30, 20_000, 300_000])("recor
     await fill(valueBytes);
     await evict(true);
     readFileSync(path());
-    clock.leap(VERIFIED_FOR_MS);
-    client.close();
-    client = await running.connect();
+    using _ = later(2_000);
     expect(await consume(0)).toEqual(STOPPED);
+  });
+
+  test("nor one that has had it open since it was small", async () => {
+    await fill(valueBytes, 1);
+    const fd = openSync(path(), "r+");
+    await fill(valueBytes, COUNT, 1);
+    await evictBy(fd, true);
+    readSync(fd, new Uint8Array(fstatSync(fd).size), { position: 0 });
+    using _ = later(2_000);
+    expect(await consume(0)).toEqual(STOPPED);
+    closeSync(fd);
   });
 
   test("nor what is cached at a start, and it is reported without scrub passes", async () => {
@@ -193,9 +214,18 @@ describe.skipIf(!native.capabilities.threads)("40 MB", () => {
   const bytesOf = (calls: readonly (readonly [number, number, unknown])[]) =>
     calls.reduce((sum, [, length]) => sum + length, 0);
 
-  test("that never left the page cache are not read", async () => {
+  test("that never left the page cache are not read, in any segment or an hour later", async () => {
+    const configs = [{ name: "segment.bytes", value: "15000000", configOperation: 0 }];
+    const topic = { resourceType: 2, resourceName: "t", configs };
+    await incrementalAlterConfigs(running.store, [topic], { validateOnly: false });
     await fill(100_000, 400);
+    expect(partition().log.readableSegments.length).toBe(3);
     using reads = spyOn(TailedFile.prototype, "readLater");
+    expect((await consume(0, 400)).values).toEqual(labels(0, 400));
+    clock.leap(3_600_000);
+    using _ = later(3_600_000);
+    client.close();
+    client = await running.connect();
     expect((await consume(0, 400)).values).toEqual(labels(0, 400));
     expect(reads).not.toHaveBeenCalled();
   });

@@ -1,29 +1,29 @@
 import { expect, test } from "bun:test";
 import type { Offset } from "../../../../engine/core/model/offsets.ts";
-import { DAMAGED_FOR_MS, VERIFIED_FOR_MS, VerifiedBytes } from "../../../../engine/storage/segment/verified_bytes.ts";
+import { DAMAGED_FOR_MS, VerifiedBytes } from "../../../../engine/storage/segment/verified_bytes.ts";
 
+const UNSHARED = { mayBeReloaded: () => false, watchOpens() {} };
 const SPANS = [0, 1, 2, 3].flatMap((start) => [1, 2, 3, 4].filter((end) => end > start).map((end) => [start, end]));
 
-test.each([0, 61_000])("every order of three additions %d ms apart covers exactly what was added", (apartMs) => {
+test.each([1, 2 ** 26])("every order of three additions of %d-byte batches covers exactly what was added", (size) => {
   for (const order of SPANS.flatMap((a) => SPANS.flatMap((b) => SPANS.map((c) => [a, b, c])))) {
-    const verified = new VerifiedBytes();
+    const verified = new VerifiedBytes(UNSHARED);
     const model = new Set<number>();
-    for (const [index, [start, end]] of order.entries()) {
-      verified.advanceTo(index * apartMs);
-      verified.add(start!, end!, (10 * end!) as Offset);
+    for (const [start, end] of order) {
+      verified.add(size * start!, size * end!, (10 * end!) as Offset);
       for (let at = start!; at < end!; at++) model.add(at);
     }
     for (let at = 0; at <= 4; at++) {
       let end = at;
       while (model.has(end)) end++;
-      const found = verified.endFrom(at);
-      expect(found && [found.position, found.nextOffset]).toEqual(end === at ? null : [end, 10 * end]);
+      const found = verified.endFrom(size * at);
+      expect(found && [found.position, found.nextOffset]).toEqual(end === at ? null : [size * end, 10 * end]);
     }
   }
 });
 
 test("a run is forgotten whole, unless the bytes in question are still there", () => {
-  const verified = new VerifiedBytes();
+  const verified = new VerifiedBytes(UNSHARED);
   verified.add(0, 10, 1 as Offset);
   verified.add(20, 30, 3 as Offset);
   verified.forget(10, 20);
@@ -31,14 +31,28 @@ test("a run is forgotten whole, unless the bytes in question are still there", (
   expect([verified.covers(0, 10), verified.covers(29, 30)]).toEqual([true, false]);
 });
 
-test("a steady writer's bytes expire with their age, and so does damage", () => {
-  const verified = new VerifiedBytes();
+test("bytes that another process may have read back are forgotten before any are used or added", () => {
+  const uses: ((verified: VerifiedBytes) => unknown)[] = [
+    (verified) => verified.advanceTo(0),
+    (verified) => verified.covers(0, 10),
+    (verified) => verified.add(10, 20, 2 as Offset),
+  ];
+  for (const use of uses) {
+    const answers = [false, true];
+    const verified = new VerifiedBytes({ ...UNSHARED, mayBeReloaded: () => answers.shift() ?? false });
+    verified.add(0, 10, 1 as Offset);
+    use(verified);
+    expect(verified.runAt(0)).toBeNull();
+  }
+});
+
+test("a steady writer's bytes do not expire, but damage does", () => {
+  const verified = new VerifiedBytes(UNSHARED);
   for (let second = 0; second < 3_600; second++) {
     verified.advanceTo(1_000 * second);
     verified.add(second, second + 1, (second + 1) as Offset);
   }
-  const oldest = 3_600 - VERIFIED_FOR_MS / 1_000;
-  expect([verified.covers(oldest - 1, 3_600), verified.covers(oldest + 60, 3_600)]).toEqual([false, true]);
+  expect(verified.covers(0, 3_600)).toBe(true);
   verified.damagedAt = 7;
   verified.advanceTo(3_599_000 + DAMAGED_FOR_MS - 1);
   expect(verified.damagedAt).toBe(7);
