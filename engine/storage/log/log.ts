@@ -29,6 +29,7 @@ import type { LogPolicy } from "./log_policy.ts";
 import type { ProducerState } from "../producers/producer_state.ts";
 import { OUT_OF_RANGE } from "../segment/read_plan.ts";
 import { PendingRead } from "../segment/pending_read.ts";
+import { DamagedSegment } from "../segment/segment_lookup.ts";
 import type { OutOfRange, ReadPlan } from "../segment/read_plan.ts";
 import { planRead } from "./read_planner.ts";
 import { recoverLog } from "./recovery.ts";
@@ -491,7 +492,11 @@ export class Log {
     const bound = Math.min(upTo, this.#core.writtenOffset) as Offset;
     const from = this.localStartOffset;
     this.front.requirePresent(from);
-    return recordByTime(this.#environment, this.#segments, from, bound, timestamp);
+    const failed = (error: unknown): never => {
+      if (error instanceof DamagedSegment) this.damage.suspect(error.baseOffset, true);
+      throw error;
+    };
+    return attempt(() => recordByTime(this.#environment, this.#segments, from, bound, timestamp), failed);
   }
 
   // Deleting

@@ -1,26 +1,28 @@
-import { assert } from "../../core/base/assert.ts";
 import { Codec, CompressionError } from "../../core/model/compression.ts";
 import type { Codecs } from "../../core/model/compression.ts";
-import { packedLegacyOf, readLegacy, readWrapped } from "../../io/codecs/legacy_message.ts";
+import { isLegacyMessage, packedLegacyOf, readLegacy, readWrapped } from "../../io/codecs/legacy_message.ts";
 import type { LegacyRecord } from "../../io/codecs/legacy_message.ts";
 import { NO_EPOCH, NO_TIMESTAMP } from "../../core/model/offsets.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../../core/model/offsets.ts";
 import {
+  ATTRIBUTES_AT,
   BATCH_HEADER_BYTES,
   CODEC_MASK,
   MAGIC_V2,
   TIMESTAMP_TYPE_BIT,
   baseTimestampOf,
+  crcOf,
   magicOf,
 } from "../../core/model/record_batch.ts";
 import { RecordsError, readRecords } from "../../core/model/records.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { Disk } from "../../io/disk.ts";
+import { scans } from "../../io/scans.ts";
 import { LOOKS_MAX, PendingRead } from "../segment/pending_read.ts";
 import type { HeaderScanner } from "../segment/header_scanner.ts";
 import type { ReadableSegment } from "../segment/segment.ts";
-import { positionOf } from "../segment/segment_lookup.ts";
+import { DamagedSegment, nextInOrder, positionOf } from "../segment/segment_lookup.ts";
 import { RecordHeads } from "./record_headers.ts";
 import { Semaphore } from "../../io/async/semaphore.ts";
 
@@ -80,18 +82,21 @@ function walkToTimestamp(query: TimestampQuery): Found {
     if (query.opener !== undefined) segment.requireOpen?.(query.opener, true);
     const near = Math.max(segment.offsetBefore(query.timestamp), from) as Offset;
     if (positionOf(segment, near, scanner) < 0) continue;
+    let expected = scanner.baseOffset;
     do {
+      const isLast = scanner.baseOffset >= query.upTo || scanner.maxTimestamp >= query.timestamp;
+      // No checksum covers a base offset. This lookup fails unless compaction has left the gap.
+      if (isLast && scanner.baseOffset > expected) positionOf(segment, expected, scanner);
+      expected = (scanner.lastOffset + 1) as Offset;
       if (scanner.baseOffset >= query.upTo) return null;
       if (scanner.maxTimestamp < query.timestamp) continue;
-      const batch = readBatch(segment, scanner);
-      const after = (scanner.lastOffset + 1) as Offset;
-      const found = findInBatch(batch, query);
+      const found = findInBatch(readBatch(segment, scanner), query);
       if (found instanceof Promise) {
         // The header's largest timestamp is the producer's word: no record may live up to it.
-        return found.then((hit) => hit ?? findTimestamp({ ...query, from: after }));
+        return found.then((hit) => hit ?? findTimestamp({ ...query, from: expected }));
       }
       if (found !== null) return found;
-    } while (scanner.next());
+    } while (nextInOrder(segment, scanner));
   }
   return null;
 }
@@ -113,7 +118,7 @@ function walkToMaxTimestamp(bounds: Omit<TimestampQuery, "timestamp">): Found {
   const least = bounds.segments().filter(isIndexed)
     .reduce((most, segment) => Math.max(most, segment.largestTimestamp().timestamp), -1);
   let timestamp = NO_TIMESTAMP;
-  let batch: BatchBytes | null = null;
+  let best: readonly [ReadableSegment, Offset] | null = null;
   /** The batch that the log start cuts in two: its header tells of more than what is left of it. */
   let cut: BatchBytes | null = null;
   for (const segment of bounds.segments()) {
@@ -133,10 +138,11 @@ function walkToMaxTimestamp(bounds: Omit<TimestampQuery, "timestamp">): Found {
         cut = readBatch(segment, scanner);
       } else if (scanner.maxTimestamp > timestamp) {
         timestamp = scanner.maxTimestamp;
-        batch = readBatch(segment, scanner);
+        best = [segment, scanner.lastOffset];
       }
-    } while (!isWhole && scanner.next());
+    } while (!isWhole && nextInOrder(segment, scanner));
   }
+  const batch = best !== null && positionOf(...best, scanner) >= 0 ? readBatch(best[0], scanner) : null;
   const whole = batch === null ? null : findInBatch(batch, { ...bounds, timestamp });
   if (cut === null || cut.maxTimestamp < timestamp) return whole;
   return laterOf(largestInBatch(cut, bounds), whole);
@@ -165,7 +171,10 @@ interface BatchBytes {
 
 function readBatch(segment: ReadableSegment, scanner: HeaderScanner): BatchBytes {
   const bytes = scanner.copyBatch();
-  assert(bytes.length === scanner.sizeBytes, "log file shrank while read", segment.file.path);
+  const isIntact = bytes.length === scanner.sizeBytes && (scanner.magic < MAGIC_V2
+    ? isLegacyMessage(bytes, 0, bytes.length)
+    : scans().crc32c(bytes, ATTRIBUTES_AT, bytes.length) === crcOf(bytes, 0));
+  if (!isIntact) throw new DamagedSegment(segment, `at byte ${scanner.position}: the CRC does not match`);
   return {
     bytes,
     attributes: scanner.attributes,

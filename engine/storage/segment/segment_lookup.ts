@@ -4,6 +4,16 @@ import type { Offset } from "../../core/model/offsets.ts";
 import type { HeaderScanner } from "./header_scanner.ts";
 import type { ReadableSegment } from "./segment.ts";
 
+/** A reader has met a bad batch in this segment. */
+export class DamagedSegment extends KafkaError {
+  readonly baseOffset: Offset;
+
+  constructor({ baseOffset, file }: ReadableSegment, where: string) {
+    super(ErrorCode.CORRUPT_MESSAGE, `${file.path} is damaged ${where}`);
+    this.baseOffset = baseOffset;
+  }
+}
+
 /**
  * Where the first batch whose last offset is at least `offset` starts; -1 when the segment has none.
  * Leaves `scanner` on that batch; `recordsBytes` as in HeaderScanner.start. The index only says where to
@@ -45,6 +55,15 @@ export function positionOf(
   return -1;
 }
 
+/** `scanner.next`, but damage is an error instead of the segment's end. */
+export function nextInOrder(segment: ReadableSegment, scanner: HeaderScanner): boolean {
+  const least = scanner.lastOffset + 1;
+  const isThere = scanner.next();
+  if (!isThere && scanner.ended !== "end") throw damaged(segment, scanner);
+  if (isThere && scanner.baseOffset < least) throw outOfOrder(segment, scanner);
+  return isThere;
+}
+
 /**
  * No batch has `offset`, and the next is at `position`. Compaction leaves that; but so does a damaged offset,
  * which no checksum covers, and a reader would skip records. Then the batches around are out of order.
@@ -64,14 +83,10 @@ function isAtOrBelow(segment: ReadableSegment, offset: Offset, { baseOffset }: H
   return baseOffset >= segment.baseOffset && baseOffset <= offset;
 }
 
-export function outOfOrder({ file }: ReadableSegment, scanner: HeaderScanner): KafkaError {
-  const text = `${file.path} is damaged near byte ${scanner.position}: offsets are out of order`;
-  return new KafkaError(ErrorCode.CORRUPT_MESSAGE, text);
+export function outOfOrder(segment: ReadableSegment, scanner: HeaderScanner): KafkaError {
+  return new DamagedSegment(segment, `near byte ${scanner.position}: offsets are out of order`);
 }
 
 function damaged(segment: ReadableSegment, scanner: HeaderScanner): KafkaError {
-  return new KafkaError(
-    ErrorCode.CORRUPT_MESSAGE,
-    `${segment.file.path} is damaged at byte ${scanner.nextPosition}: no batch header`,
-  );
+  return new DamagedSegment(segment, `at byte ${scanner.nextPosition}: no batch header`);
 }

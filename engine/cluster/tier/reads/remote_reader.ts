@@ -9,6 +9,7 @@ import type { TimestampHit, TimestampQuery } from "../../../storage/log/timestam
 import type { RemotePart, RemotePlan, RemoteRead, TieredLeader } from "../../../storage/partition/remote_part.ts";
 import { PendingRead } from "../../../storage/segment/pending_read.ts";
 import { isOutOfRange } from "../../../storage/segment/read_plan.ts";
+import { DamagedSegment } from "../../../storage/segment/segment_lookup.ts";
 import { TIME_ENTRY_BYTES, findTimeEntry, timeEntryOffset } from "../../../storage/segment/time_index.ts";
 import { collectAborted } from "../../../storage/segment/txn_index.ts";
 import type { AbortedTransaction } from "../../../storage/segment/txn_index.ts";
@@ -267,6 +268,7 @@ export class RemoteReader implements RemotePart {
       return await findTimestamp({ ...bounds, segments: () => [chunk], scanner, codecs, mayWait: false });
     } catch (error) {
       if (error instanceof DiskFault) cache.noteUnreadable(error.path);
+      if (error instanceof DamagedSegment) cache.noteUnreadable(chunk.file.path);
       throw error;
     } finally {
       cache.noteRead(chunk, true);

@@ -8,6 +8,7 @@ import { batchesIn, recordsOfBatch } from "../../../../engine/core/model/batch_r
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import type { Offset, TimestampMs } from "../../../../engine/core/model/offsets.ts";
 import { fetchRequest, fetchResponse } from "../../../../engine/core/wire/api/01_fetch.ts";
+import { listOffsetsRequest, listOffsetsResponse } from "../../../../engine/core/wire/api/02_list_offsets.ts";
 import { LeapingClock } from "../../../../engine/io/leaping_clock.ts";
 import { CacheTrust } from "../../../../engine/io/system/cache_trust.ts";
 import { NodeDiskFile } from "../../../../engine/io/system/disk_node_file.ts";
@@ -110,6 +111,16 @@ describe.skipIf(!native.capabilities.threads).each([30, 20_000, 300_000])("recor
     expect(await consume(BAD + 1)).toEqual({ values: labels(BAD + 1, COUNT), errorCode: 0 });
     await until(isReported, "the damage is a problem");
     expect(await consume(0)).toEqual(STOPPED);
+  });
+
+  test("a lookup by time fails at the bad one, which is reported", async () => {
+    await fill(valueBytes);
+    const { timestamp } = (await partition().log.offsetOfMaxTimestamp((BAD + 1) as Offset))!;
+    await evict(true);
+    const request = { replicaId: -1, topics: [{ name: "t", partitions: [{ partitionIndex: 0, timestamp }] }] };
+    const { topics } = await client.call({ request: listOffsetsRequest, response: listOffsetsResponse }, request);
+    expect(topics[0]!.partitions[0]).toMatchObject({ errorCode: ErrorCode.KAFKA_STORAGE_ERROR, offset: -1 });
+    await until(isReported, "the damage is a problem");
   });
 
   test("the readahead of an earlier consumer vouches for nothing", async () => {

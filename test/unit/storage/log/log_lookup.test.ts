@@ -296,6 +296,29 @@ describe("by time", () => {
     }
     expect(code).toBe(ErrorCode.CORRUPT_MESSAGE);
   });
+
+  test.each([
+    ["a record's timestamp", batch.BATCH_HEADER_BYTES + 2, 2],
+    ["the base timestamp", batch.BASE_TIMESTAMP_AT + 7, 1],
+    ["the base offset, upwards", batch.BASE_OFFSET_AT + 7, 2],
+    ["the base offset, downwards", batch.BASE_OFFSET_AT + 7, 1],
+    ["the base offset, beyond the log", batch.BASE_OFFSET_AT + 5, 1],
+    ["the magic byte", batch.MAGIC_AT, 4],
+  ])("a flipped bit in %s fails the lookup, and is reported to the scrub", async (_, at, mask) => {
+    const { clock, disk, environment, log } = openLog({ config: os });
+    const batches = [1, 9, 2, 3].map((ms) => makeBatch([record(ms)]));
+    for (const each of batches) appended(log, each);
+    clock.endTick();
+    const path = `${LOG_DIR}/00000000000000000000.log`;
+    disk.flip(path, batches[0]!.length + at, mask);
+    const suspects: unknown[] = [];
+    environment.suspects.listener = (place, isCertain) => suspects.push({ ...place, isCertain });
+    const found = (async () => log.offsetForTimestamp(time(NOW + 5), log.stableOffset))();
+    await expect(found).rejects.toMatchObject({ errorCode: ErrorCode.CORRUPT_MESSAGE });
+    const largest = (async () => log.offsetOfMaxTimestamp(log.stableOffset))();
+    await expect(largest).rejects.toMatchObject({ errorCode: ErrorCode.CORRUPT_MESSAGE });
+    expect(suspects).toEqual([{ topic: "t", partition: 0, offset: 0, isCertain: true }]);
+  });
 });
 
 test("aborted transactions are found in every segment that a range overlaps", () => {
