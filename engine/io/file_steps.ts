@@ -73,7 +73,7 @@ export function andThen<A, B>(first: Soon<A>, then: (first: A) => Soon<B>): Soon
 }
 
 /** Like `catch`, but also for synchronous work. */
-export function attempt<A, B = void>(work: () => Soon<A>, failed: (error: unknown) => B): Soon<A | B> {
+export function attempt<A, B = void>(work: () => Soon<A>, failed: (error: unknown) => Soon<B>): Soon<A | B> {
   try {
     const result = work();
     return result instanceof Promise ? result.catch(failed) : result;

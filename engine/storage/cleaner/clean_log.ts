@@ -19,7 +19,7 @@ import type { BatchFate, CleaningRules } from "./clean_rules.ts";
 import type { DirtyRange } from "./clean_selection.ts";
 import { CleanedTransactions } from "./clean_transactions.ts";
 import type { Log } from "../log/log.ts";
-import { COLD_LOOKS_MAX, PendingRead } from "../segment/pending_read.ts";
+import { whenLoaded } from "../segment/pending_read.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
 import type { SealedSegment } from "../segment/sealed_segment.ts";
 import { positionOf } from "../segment/segment_lookup.ts";
@@ -284,12 +284,11 @@ class LogCleaning {
     const { environment: { disk, scanner }, pace } = this.#task;
     this.#guard([segment]);
     await runSoon(segment.open(disk));
-    for (let looks = 0; ; looks++) {
+    const found = whenLoaded(segment.file.path, () => {
       this.#guard([segment]);
-      const found = scanner.look(looks >= COLD_LOOKS_MAX, () => positionOf(segment, offset, scanner));
-      if (!(found instanceof PendingRead)) return found;
-      await pace.during(found.load());
-    }
+      return scanner.run(false, () => positionOf(segment, offset, scanner));
+    });
+    return found instanceof Promise ? pace.during(found) : found;
   }
 
   async #cleanGroup(group: readonly SealedSegment[], transactions: CleanedTransactions): Promise<void> {

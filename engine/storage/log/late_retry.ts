@@ -7,6 +7,7 @@ import { ErrorCode } from "../../core/model/error_code.ts";
 import { DiskFault, KafkaError } from "../../core/model/errors.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { BATCH_HEADER_BYTES, CONTROL_BIT, crcOf } from "../../core/model/record_batch.ts";
+import { ignore } from "../../io/async/wait.ts";
 import { sequenceDistance } from "../producers/producer_entry.ts";
 import type { DuplicateBatch, ProducerBatch, ProducerRefusal } from "../producers/producer_state.ts";
 import type { HeaderScanner } from "../segment/header_scanner.ts";
@@ -55,7 +56,7 @@ export function findOriginal(
     if (error instanceof DiskFault || error instanceof KafkaError) return null;
     if (!(error instanceof PendingRead)) throw error;
     // No request waits for this read, so retries could otherwise queue any number of them on a disk that hangs.
-    retrySearches.loading ??= error.load().finally(() => (retrySearches.loading = null));
+    retrySearches.loading ??= error.loadOrFail().catch(ignore).finally(() => (retrySearches.loading = null));
     return UNDECIDED;
   } finally {
     retrySearches.spentUntilMs = Math.max(retrySearches.spentUntilMs, nowMs) + search.headersRead / HEADERS_PER_MS;

@@ -4,7 +4,7 @@ import * as step from "../../io/file_steps.ts";
 import type { Steps } from "../../io/file_steps.ts";
 import type { HeaderScanner } from "../segment/header_scanner.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
-import { COLD_LOOKS_MAX, PendingRead } from "../segment/pending_read.ts";
+import { PagesEvicted, whenLoaded } from "../segment/pending_read.ts";
 import { SealedSegment } from "../segment/sealed_segment.ts";
 import type { ReadableSegment } from "../segment/segment.ts";
 import { positionOf } from "../segment/segment_lookup.ts";
@@ -67,10 +67,11 @@ function* confirmLargest(
   largest: TimestampOffset,
   scanner: HeaderScanner,
 ): Steps<boolean> {
-  for (let looks = 0; log.isOpen; looks++) {
-    const found = scanner.look(looks >= COLD_LOOKS_MAX, () => isLargestConfirmed(segment, largest, scanner));
-    if (!(found instanceof PendingRead)) return found;
-    yield* step.unlessDiskFault(step.waitFor(found.load()));
+  const look = () => log.isOpen && scanner.run(false, () => isLargestConfirmed(segment, largest, scanner));
+  try {
+    return yield* step.waitFor(whenLoaded(segment.file.path, look));
+  } catch (error) {
+    if (error instanceof PagesEvicted || !(error instanceof KafkaError)) throw error;
+    return false;
   }
-  return false;
 }

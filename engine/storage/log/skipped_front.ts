@@ -7,7 +7,7 @@ import type { Disk } from "../../io/disk.ts";
 import { waitFor } from "../../io/file_steps.ts";
 import type { Steps } from "../../io/file_steps.ts";
 import type { HeaderScanner } from "../segment/header_scanner.ts";
-import { COLD_LOOKS_MAX, PendingRead } from "../segment/pending_read.ts";
+import { PagesEvicted, whenLoaded } from "../segment/pending_read.ts";
 import { positionOf } from "../segment/segment_lookup.ts";
 import { skipToRecord } from "./next_record.ts";
 import type { SearchedLog } from "./next_record.ts";
@@ -34,19 +34,16 @@ export function hasMissedNothing(log: FrontedLog, scanner: HeaderScanner, offset
 
 /**
  * Called before the batches below `end` leave the disk. Neither damage nor a full disk may hold up a deletion, so those
- * only cost the note.
+ * only cost the note. PagesEvicted postpones the deletion instead.
  */
 export function* noteSkippedFront(log: FrontedLog, scanner: HeaderScanner, end: Offset): Steps {
+  // A broker's retention comes here too, and must not make the event loop wait for the disk.
+  const look = () => (log.isOpen ? scanner.run(false, () => skippedRangeBefore(log, scanner, end)) : null);
   try {
-    for (let looks = 0; log.isOpen; looks++) {
-      // A broker's retention comes here too, and must not make the event loop wait for the disk.
-      const found = scanner.look(looks >= COLD_LOOKS_MAX, () => skippedRangeBefore(log, scanner, end));
-      if (found === null) return;
-      if (!(found instanceof PendingRead)) return yield* waitFor(writeNote(log, found));
-      yield* waitFor(found.load());
-    }
+    const found = yield* waitFor(whenLoaded(log.dir, look));
+    if (found !== null && log.isOpen) yield* waitFor(writeNote(log, found));
   } catch (error) {
-    if (!(error instanceof KafkaError)) throw error;
+    if (error instanceof PagesEvicted || !(error instanceof KafkaError)) throw error;
   }
 }
 

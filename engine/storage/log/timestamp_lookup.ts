@@ -15,11 +15,9 @@ import {
   magicOf,
 } from "../../core/model/record_batch.ts";
 import { RecordsError, readRecords } from "../../core/model/records.ts";
-import { ErrorCode } from "../../core/model/error_code.ts";
-import { KafkaError } from "../../core/model/errors.ts";
 import type { Disk } from "../../io/disk.ts";
 import { scans } from "../../io/scans.ts";
-import { LOOKS_MAX, PendingRead } from "../segment/pending_read.ts";
+import { whenLoaded } from "../segment/pending_read.ts";
 import type { HeaderScanner } from "../segment/header_scanner.ts";
 import type { ReadableSegment } from "../segment/segment.ts";
 import { DamagedSegment, nextInOrder, positionOf } from "../segment/segment_lookup.ts";
@@ -63,14 +61,7 @@ type Found = TimestampHit | null | Promise<TimestampHit | null>;
  * batch is compressed or cold.
  */
 export function findTimestamp(query: TimestampQuery): Found {
-  return whenLoaded(query, () => walkToTimestamp(query));
-}
-
-function whenLoaded(query: Pick<TimestampQuery, "mayWait" | "scanner">, walk: () => Found, looks = 0): Found {
-  const found = query.scanner.look(query.mayWait, walk);
-  if (!(found instanceof PendingRead)) return found;
-  if (looks === LOOKS_MAX) throw new KafkaError(ErrorCode.REQUEST_TIMED_OUT, "a lookup by time finds no page cached");
-  return found.loadOrFail().then(() => whenLoaded(query, walk, looks + 1));
+  return whenLoaded("a log by time", () => query.scanner.run(query.mayWait, () => walkToTimestamp(query)));
 }
 
 function walkToTimestamp(query: TimestampQuery): Found {
@@ -106,7 +97,7 @@ function walkToTimestamp(query: TimestampQuery): Found {
  * be looked into is compressed. `upTo` lies between batches, `from` may lie inside one.
  */
 export function findMaxTimestamp(bounds: Omit<TimestampQuery, "timestamp">): Found {
-  return whenLoaded(bounds, () => walkToMaxTimestamp(bounds));
+  return whenLoaded("a log by time", () => bounds.scanner.run(bounds.mayWait, () => walkToMaxTimestamp(bounds)));
 }
 
 function walkToMaxTimestamp(bounds: Omit<TimestampQuery, "timestamp">): Found {

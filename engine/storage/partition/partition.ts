@@ -648,7 +648,7 @@ export class Partition {
     const plan = this.remote!.planRead(read);
     if (plan instanceof PendingRead) {
       const wake = (): void => this.#wake();
-      void plan.load().then(wake, wake);
+      void plan.loadOrFail().then(wake, wake);
       return { ...nothing, pending: plan };
     }
     const { aborted, byteCount, ranges } = plan;

@@ -1,23 +1,20 @@
 import { DiskFault } from "../../core/model/errors.ts";
-import { ignore } from "../../io/async/wait.ts";
 import { FILE_CLOSED } from "../../io/disk.ts";
-import type { FileReader } from "../../io/disk.ts";
+import type { FileReader, Soon } from "../../io/disk.ts";
+import { attempt } from "../../io/file_steps.ts";
 
 /** Around a header that is read in: others that the same walk passes lie within it, mostly. */
 const COLD_READ_BYTES = 64 * 1024;
-
-/** After so many looks the next one waits for the disk: pages may go as fast as they were read in. */
-export const COLD_LOOKS_MAX = 8;
 
 /** A reader that must never wait on the event loop gives up after so many. A download takes one for each step. */
 export const LOOKS_MAX = 256;
 
 /**
- * A read cannot be planned yet: the reader waits for `load`, then plans again. Lookups throw it, and a
+ * A read cannot be planned yet: the reader waits for `loadOrFail`, then plans again. Lookups throw it, and a
  * Partition returns it in its plan.
  */
 export class PendingRead extends Error {
-  /** A disk read starts with `load`. A download is already running, and wakes the partition's waiters. */
+  /** A disk read starts with `loadOrFail`. A download is already running, and wakes the partition's waiters. */
   readonly source: "disk" | "remote";
   readonly #load: () => Promise<void>;
 
@@ -39,12 +36,7 @@ export class PendingRead extends Error {
     return new PendingRead("remote", () => download);
   }
 
-  /** For a reader whose last look waits for the disk, and meets its error then. A download rejects with KafkaError. */
-  load(): Promise<void> {
-    return this.source === "disk" ? this.#load().catch(ignore) : this.#load();
-  }
-
-  /** Also rejects with the disk's error, unless the file was replaced: the next plan does not need it. */
+  /** Rejects with the download's or the disk's error, unless the file was replaced: the next plan does not need it. */
   async loadOrFail(): Promise<void> {
     try {
       await this.#load();
@@ -52,4 +44,21 @@ export class PendingRead extends Error {
       if (!(error instanceof DiskFault && error.systemCode === FILE_CLOSED)) throw error;
     }
   }
+}
+
+/** Nothing is wrong with the data, so the caller tries again later, as after any fault that does not latch. */
+export class PagesEvicted extends DiskFault {
+  constructor(name: string) {
+    super("read", name, "EAGAIN");
+    this.message += ": its pages leave the page cache as fast as they are read";
+  }
+}
+
+/** Repeats `look` after each PendingRead that it throws. Rejects like `loadOrFail`, or with PagesEvicted for `name`. */
+export function whenLoaded<Result>(name: string, look: () => Soon<Result>, loadCount = 0): Soon<Result> {
+  return attempt(look, (error) => {
+    if (!(error instanceof PendingRead)) throw error;
+    if (loadCount === LOOKS_MAX) throw new PagesEvicted(name);
+    return error.loadOrFail().then(() => whenLoaded(name, look, loadCount + 1));
+  });
 }

@@ -1,13 +1,13 @@
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { DiskFault, KafkaError } from "../../../core/model/errors.ts";
 import type { Offset, TimestampMs } from "../../../core/model/offsets.ts";
-import { within } from "../../../io/async/wait.ts";
+import { ignore, within } from "../../../io/async/wait.ts";
 import { planRead } from "../../../storage/log/read_planner.ts";
 import type { RemoteStart } from "../../../storage/log/remote_start.ts";
 import { findTimestamp } from "../../../storage/log/timestamp_lookup.ts";
 import type { TimestampHit, TimestampQuery } from "../../../storage/log/timestamp_lookup.ts";
 import type { RemotePart, RemotePlan, RemoteRead, TieredLeader } from "../../../storage/partition/remote_part.ts";
-import { PendingRead } from "../../../storage/segment/pending_read.ts";
+import { PendingRead, whenLoaded } from "../../../storage/segment/pending_read.ts";
 import { isOutOfRange } from "../../../storage/segment/read_plan.ts";
 import { DamagedSegment } from "../../../storage/segment/segment_lookup.ts";
 import { TIME_ENTRY_BYTES, findTimeEntry, timeEntryOffset } from "../../../storage/segment/time_index.ts";
@@ -69,12 +69,12 @@ export class RemoteReader implements RemotePart {
 
   #waitFor(read: RemoteRead, pending: PendingRead): PendingRead {
     // A parked fetch loads nothing itself, so a cold chunk of the cache counts as a download.
-    if (pending.source === "disk") return PendingRead.onDownload(pending.load());
+    if (pending.source === "disk") return PendingRead.onDownload(pending.loadOrFail().catch(ignore));
     const ended = (): void => {
       if (this.#waiting?.pending === pending) this.#waiting = null;
     };
     this.#waiting = { read, pending };
-    void pending.load().then(ended, ended);
+    void pending.loadOrFail().then(ended, ended);
     return pending;
   }
 
@@ -277,12 +277,5 @@ export class RemoteReader implements RemotePart {
 }
 
 async function whenThere<Result>(lookUp: () => Result): Promise<Result> {
-  for (;;) {
-    try {
-      return lookUp();
-    } catch (error) {
-      if (!(error instanceof PendingRead)) throw error;
-      await error.load();
-    }
-  }
+  return whenLoaded("tiered storage", lookUp);
 }

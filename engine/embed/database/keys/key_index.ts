@@ -5,7 +5,7 @@ import { ignore } from "../../../io/async/wait.ts";
 import type { Cancel } from "../../../io/clock.ts";
 import type { Soon } from "../../../io/disk.ts";
 import { andThen } from "../../../io/file_steps.ts";
-import { COLD_LOOKS_MAX, PendingRead } from "../../../storage/segment/pending_read.ts";
+import { PendingRead, whenLoaded } from "../../../storage/segment/pending_read.ts";
 import type { LogReader } from "../../log_reader.ts";
 import type { Machine } from "../../machine.ts";
 import type { FetchedRecord } from "../record_format.ts";
@@ -80,7 +80,9 @@ export class KeyIndex {
   /** Null while the outcome of an append of this key is unknown, or the index must be read or built first. */
   statusOf(key: SearchKey, mayBlock: boolean): KeyStatus | null {
     if (!this.#reaches(this.#pending.endOf(key))) return null;
-    const location = this.#attempt((state) => state.latest(key), mayBlock);
+    const location = this.#attempt((state) =>
+      mayBlock ? this.#reads.blocking(() => state.latest(key)) : state.latest(key),
+    );
     return location instanceof Error ? null : { location: this.#unlessDeleted(location) };
   }
 
@@ -182,28 +184,33 @@ export class KeyIndex {
   /** Asks a state that has the records below `endOffset`. It needs no promise if that state can answer at once. */
   #query<Result>(endOffset: number, ask: (state: IndexState) => Result): Soon<Result> {
     if (!this.#reaches(endOffset)) return this.#queryLater(endOffset, ask);
-    const result = this.#attempt(ask, false);
+    const result = this.#attempt(ask);
     return result instanceof Error ? this.#queryLater(endOffset, ask) : result;
   }
 
-  async #queryLater<Result>(endOffset: number, ask: (state: IndexState) => Result): Promise<Result> {
-    for (let [looks, corruptions] = [0, 0]; ; looks++) {
+  #queryLater<Result>(endOffset: number, ask: (state: IndexState) => Result): Soon<Result> {
+    return whenLoaded(`the key index of ${this.#partition.topic}`, () => this.#queryCaughtUp(endOffset, ask));
+  }
+
+  /** Rejects with PendingRead. */
+  async #queryCaughtUp<Result>(endOffset: number, ask: (state: IndexState) => Result): Promise<Result> {
+    for (let corruptions = 0; ;) {
       while (!this.#reaches(endOffset)) {
         this.#requireOpen();
         await this.#host.untilStable(endOffset);
         await this.#catchUp();
       }
-      const result = this.#attempt(ask, looks >= COLD_LOOKS_MAX);
+      const result = this.#attempt(ask);
       if (!(result instanceof Error)) return result;
-      if (result instanceof PendingRead) await result.load();
-      else if (++corruptions > 1) throw new KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, result.message);
+      if (result instanceof PendingRead) throw result;
+      if (++corruptions > 1) throw new KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, result.message);
     }
   }
 
-  #attempt<Result>(ask: (state: IndexState) => Result, mayBlock: boolean): Result | PendingRead | CorruptIndex {
+  #attempt<Result>(ask: (state: IndexState) => Result): Result | PendingRead | CorruptIndex {
     const state = this.#builder.state!;
     try {
-      return mayBlock ? this.#reads.blocking(() => ask(state)) : ask(state);
+      return ask(state);
     } catch (error) {
       if (error instanceof CorruptIndex) state.runs.isCorrupt = true;
       else if (!(error instanceof PendingRead)) throw error;

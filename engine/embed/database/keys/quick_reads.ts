@@ -5,6 +5,8 @@ import { PendingRead } from "../../../storage/segment/pending_read.ts";
 const QUICK_MS_MAX = 5;
 /** A slow read sends the next ones off the loop for this many times its duration. */
 const PENALTY = 20;
+/** A page of keys may span hundreds of blocks, and has only LOOKS_MAX loads. */
+const LOAD_BYTES_MIN = 16 * 1024;
 
 /**
  * Small random reads. A thread costs several times the CPU of the read itself, so the event loop reads from a fast disk
@@ -25,8 +27,9 @@ export class QuickReads {
   read(file: FileReader, target: Uint8Array, length: number, position: number): number {
     const startMs = this.#clock.monotonicMs();
     if (!this.#mustBlock && (startMs < this.#slowUntilMs || this.#disk.hasThreads)) {
-      if (file.readCached(target, 0, length, position) === length) return length;
-      throw PendingRead.onDisk(() => file.warm(position, length));
+      const cached = file.readCached(target, 0, length, position);
+      if (cached === length || (cached >= 0 && file.readCached(target, cached, 1, position + cached) === 0)) return cached;
+      throw PendingRead.onDisk(() => file.warm(position, Math.max(LOAD_BYTES_MIN, length)));
     }
     const count = file.read(target, 0, length, position);
     const tookMs = this.#clock.monotonicMs() - startMs;

@@ -56,7 +56,7 @@ export class RecordFetcher {
   }
 
   /** Null if the record has been deleted. */
-  fetch(location: RecordLocation, wish: FetchWish): Soon<FetchedRecord | null> {
+  fetch(location: RecordLocation, wish: FetchWish, hasLoaded = false): Soon<FetchedRecord | null> {
     const { length, offset } = location;
     const { logStartOffset, readableSegments: segments } = this.#partition.log;
     if (offset < logStartOffset) return null;
@@ -70,7 +70,9 @@ export class RecordFetcher {
       // The reader reports a fault, unless the segment was merely replaced.
       if (error instanceof DiskFault) return this.#fetchByOffset(location, false);
       if (!(error instanceof PendingRead)) throw error;
-      return error.load().then(() => this.#reads.blocking(() => this.fetch(location, wish)));
+      if (hasLoaded) return this.#fetchByOffset(location, false);
+      const again = () => this.fetch(location, wish, true);
+      return error.loadOrFail().then(again, again);
     }
   }
 

@@ -1,9 +1,11 @@
-import { afterAll, expect, test } from "bun:test";
+import { afterAll, expect, spyOn, test } from "bun:test";
 import { cpSync, readFileSync, readdirSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { hashKey } from "../../../../engine/embed/database/keys/key_hash.ts";
+import { FileStore } from "../../../../engine/embed/database/keys/runs/run_store.ts";
 import { openLog } from "../../../../engine/embed/index.ts";
 import type { Topic } from "../../../../engine/embed/index.ts";
+import { LOOKS_MAX, PendingRead } from "../../../../engine/storage/segment/pending_read.ts";
 import { Chance } from "../../../support/chance.ts";
 import { problemsIn } from "../../../support/programs/millrace.ts";
 import { until } from "../../../support/programs/until.ts";
@@ -66,6 +68,22 @@ test.each<[string, (manifest: string, run: string) => void]>([
   for (const key of range(0, 100)) {
     expect(await valuesOf(topic.read({ key: `k${key}` }))).toEqual(range(0, 50).map((n) => 100 * n + key));
   }
+});
+
+test("a lookup gives up on pages that do not stay in the page cache, and keeps the index", async () => {
+  const dir = await indexed();
+  const files = indexFiles(dir);
+  await using db = await open(dir);
+  const topic = await db.topic("t");
+  await topic.get("k0");
+  {
+    using reads = spyOn(FileStore.prototype, "read").mockImplementation(() => {
+      expect(reads.mock.calls.length).toBeLessThan(2 * LOOKS_MAX);
+      throw PendingRead.onDisk(async () => {});
+    });
+    expect(await codeOf(topic.get("k50"))).toBe("KAFKA_STORAGE_ERROR");
+  }
+  expect([(await topic.get("k50"))?.value, indexFiles(dir)]).toEqual([4_950, files]);
 });
 
 test("a checkpoint of another history of the same topic is not used", async () => {

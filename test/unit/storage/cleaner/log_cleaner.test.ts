@@ -114,6 +114,22 @@ describe("the cleaner", () => {
     await closed(again);
   });
 
+  test("tries again later if the pages of a log do not stay in the page cache", async () => {
+    const opened = open();
+    const { clock, directory, disk, log, logger } = opened;
+    const compacted = log("c", 0, COMPACTED);
+    await fill(clock, compacted);
+    compacted.deleteRecordsBefore(1 as never);
+    const { file } = compacted.sealedSegments[0]!;
+    const readCached = file.readCached.bind(file);
+    file.readCached = () => -1;
+    await until(clock, () => JSON.stringify(logger).includes("could not be compacted for now"));
+    expect([directory.cleaner.cleanings, disk.fault]).toEqual([0, null]);
+    file.readCached = readCached;
+    await until(clock, () => directory.cleaner.cleanings === 1);
+    await closed(opened);
+  });
+
   test("does not look at all logs after each cleaning, nor ever again at those that are idle and clean", async () => {
     const { clock, directory, log } = openDirectory({ disk: formattedDisk() });
     const logs = Array.from({ length: 40 }, (_, partition) => log("c", partition, COMPACTED));

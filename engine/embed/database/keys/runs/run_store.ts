@@ -2,6 +2,7 @@ import { partitionPoint } from "../../../../core/base/partition_point.ts";
 import { DiskFault } from "../../../../core/model/errors.ts";
 import type { DiskFile } from "../../../../io/disk.ts";
 import { scans } from "../../../../io/scans.ts";
+import { PendingRead } from "../../../../storage/segment/pending_read.ts";
 import type { QuickReads } from "../quick_reads.ts";
 
 /** A file of the index is missing, unreadable or corrupt. The log has all that is needed to rebuild it. */
@@ -26,6 +27,8 @@ export interface RunStore {
 export class FileStore implements RunStore {
   readonly file: DiskFile;
   readonly #reads: QuickReads;
+  /** Of a load. The next read reports it, so that the index is rebuilt. */
+  #fault: unknown = null;
 
   constructor(file: DiskFile, reads: QuickReads) {
     this.file = file;
@@ -39,9 +42,13 @@ export class FileStore implements RunStore {
 
   read({ checksum, length, position }: Extent, target: Uint8Array): void {
     try {
+      if (this.#fault !== null) throw this.#fault;
       const count = this.#reads.read(this.file, target, length, position);
       if (count === length && scans().crc32c(target, 0, length) === checksum) return;
     } catch (error) {
+      if (error instanceof PendingRead) {
+        throw PendingRead.onDisk(() => error.loadOrFail().catch((fault: unknown) => void (this.#fault = fault)));
+      }
       throw error instanceof DiskFault ? new CorruptIndex(error.message) : error;
     }
     throw new CorruptIndex(`${this.file.path} is corrupt at byte ${position}`);
