@@ -53,7 +53,7 @@ export class FollowedLog extends RaftLog {
   /** Each controller's latest endpoints, committed or not. At a start, the image has only the snapshot. */
   registrations(): Map<number, ControllerImage["endpoints"]> {
     const byId = new Map(Array.from(this.image.controllers, ([id, { endpoints }]) => [id, endpoints]));
-    for (const { records } of readRaftBatches(this.read(this.appliedOffset, Infinity), scans().crc32c)) {
+    for (const { records } of readRaftBatches(this.readUncommitted(this.appliedOffset, Infinity), scans().crc32c)) {
       for (const { kind, value } of records) {
         if (kind === "registerController") byId.set(value.controllerId, value.endPoints);
       }

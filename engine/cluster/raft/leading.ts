@@ -72,6 +72,8 @@ export interface FollowerResponse {
 
 const NO_RECORDS = new Uint8Array(0);
 const CHANGE_POLL_MS = 1000;
+/** How long a fetch with a `maxWaitMs` of 0 waits for the disk. */
+const READ_WAIT_MS = 500;
 
 /**
  * Leading: the leader's state for one quorum epoch.
@@ -133,7 +135,12 @@ export class Leading {
       if (this.#lifetime.isStopped) return null;
       const place = this.#placeOf(fetch);
       const isThere = place.kind === "same" && fetch.endOffset < log.endOffset;
-      const records = isThere ? log.read(fetch.endOffset, fetch.maxBytes) : NO_RECORDS;
+      let records = isThere ? log.read(fetch.endOffset, fetch.maxBytes) : NO_RECORDS;
+      if (records instanceof Promise) {
+        // A read that times out goes on, so that the next fetch finds the records in the page cache.
+        records = await this.#lifetime.within(fetch.maxWaitMs || READ_WAIT_MS, records, () => NO_RECORDS);
+        if (this.#lifetime.isStopped) return null;
+      }
       const leftMs = untilMs - clock.monotonicMs();
       const hasNews = place.kind !== "same" || records.length > 0 || this.#highWatermark > knownWatermark;
       if (hasNews || leftMs <= 0) return { place, records, highWatermark: this.#highWatermark };

@@ -4,6 +4,7 @@ import { METADATA_TOPIC_ID, ZERO_UUID } from "../../../engine/core/base/uuid.ts"
 import { ErrorCode } from "../../../engine/core/model/error_code.ts";
 import type { QuorumRequests } from "../../../engine/cluster/raft/quorum_requests.ts";
 import { numberedId } from "../../support/images.ts";
+import { DATA_DIR } from "../../support/log_harness.ts";
 import { CLUSTER_ID, Quorum, setting } from "./voters.ts";
 
 const quorum = new Quorum().start();
@@ -91,6 +92,27 @@ describe("a fetch", () => {
       currentLeader: { leaderId: leader.id, leaderEpoch: epoch },
       nodeEndpoints: [{ nodeId: leader.id, host: leader.name, port: 9093 }],
     });
+  });
+
+  const LOG = `${DATA_DIR}/__cluster_metadata-0/${"0".repeat(20)}.log`;
+
+  test("of committed records that left the page cache waits for them off the event loop, up to its timeout", () => {
+    const { records } = fetch(leader, {});
+    const loaded = Promise.withResolvers<void>();
+    leader.disk.whileReadingCold = () => loaded.promise;
+    leader.disk.chill(LOG);
+    const late = fetch(leader, {}, 100);
+    loaded.resolve();
+    leader.disk.whileReadingCold = null;
+    expect([late.errorCode, late.records!.length]).toEqual([ErrorCode.NONE, 0]);
+    leader.disk.chill(LOG);
+    expect([fetch(leader, {}).records, leader.disk.coldReads]).toEqual([records, 0]);
+  });
+
+  test("gets no committed batch that is damaged", () => {
+    leader.disk.flip(LOG, 70, 1);
+    using _ = { [Symbol.dispose]: () => leader.disk.flip(LOG, 70, 1) };
+    expect(() => fetch(leader, {})).toThrow("its CRC does not match");
   });
 
   test("of another epoch is told the right one", () => {

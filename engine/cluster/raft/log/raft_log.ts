@@ -2,14 +2,15 @@ import { probe } from "../../../core/base/probes.ts";
 import { assert } from "../../../core/base/assert.ts";
 import { Turn } from "../../../io/async/turn.ts";
 import type { Cancel } from "../../../io/clock.ts";
+import type { Soon } from "../../../io/disk.ts";
 import type { Logger } from "../../../io/logger.ts";
 import { partitionDirectoryName } from "../../../storage/log/directory_names.ts";
 import { EpochHistory } from "../../../storage/log/epoch_history.ts";
 import type { EpochEnd } from "../../../storage/log/epoch_history.ts";
 import type { Log } from "../../../storage/log/log.ts";
 import type { LogEnvironment } from "../../../storage/segment/log_environment.ts";
-import { copyBlocking } from "../../../storage/read/copy_ranges.ts";
-import { isOutOfRange } from "../../../storage/segment/read_plan.ts";
+import { LogCursor } from "../../../storage/read/log_cursor.ts";
+import { localSource } from "../../../storage/read/log_source.ts";
 import { removeSegments, truncateFiles } from "../../../storage/log/truncate_files.ts";
 import { listLogFiles } from "../snapshots/find_snapshot.ts";
 import { hasUnusedSeed, relate } from "../history/history.ts";
@@ -208,26 +209,32 @@ export class RaftLog {
     return this.#state.controls;
   }
 
-  /** Whole batches from `from` on, committed or not; at least one, if there is any. */
-  read(from: Offset, maxBytes: number): Uint8Array {
+  /** Whole batches from `from` on; at least one, if there is any. A promise for committed ones, which are in the files. */
+  read(from: Offset, maxBytes: number): Soon<Uint8Array> {
     // An I/O thread may still be writing the newest ones, and followers should not wait for that.
-    if (from >= this.appliedOffset) return this.#readUncommitted(from, maxBytes);
-    const plan = this.#log.planBlockingRead(from, this.#log.writtenOffset, maxBytes, true);
-    assert(!isOutOfRange(plan), "a read outside of the metadata log", from);
-    // The bytes are copied, because uncommitted records may be truncated while they are being sent.
-    return copyBlocking(plan);
+    if (from >= this.appliedOffset) return this.readUncommitted(from, maxBytes);
+    const { codecs } = this.#options.environment;
+    // Records beyond `end` may be truncated during the read.
+    return new LogCursor(localSource(this.#log), from, "written", "replica")
+      .read({ codecs, maxBytes, end: this.appliedOffset, onOutOfRange: "end" })
+      .then((run) => run?.bytes.subarray(0, run.spans.at(-1)?.end ?? 0) ?? new Uint8Array(0));
   }
 
   /** At most `maxBytes` of a snapshot file from `position` on, and its size; null: there is none. */
-  readSnapshot(id: SnapshotId, position: number, maxBytes: number): SnapshotPiece | null {
+  async readSnapshot(id: SnapshotId, position: number, maxBytes: number): Promise<SnapshotPiece | null> {
     const { disk } = this.#options.environment;
-    const path = `${this.#dir}/${snapshotFileName(id)}`;
-    const size = disk.fileSize(path);
-    if (size < 0) return null;
-    const file = disk.file(path);
+    const file = disk.file(`${this.#dir}/${snapshotFileName(id)}`);
     try {
-      const bytes = new Uint8Array(Math.max(0, Math.min(maxBytes, size - position)));
-      return { size, bytes: bytes.subarray(0, file.read(bytes, 0, bytes.length, position)) };
+      const size = (await disk.statSoon(file.path))?.sizeBytes;
+      if (size === undefined) return null;
+      const length = position < 0 ? 0 : Math.min(maxBytes, size - position);
+      let bytes = new Uint8Array(0);
+      if (length > 0) await file.readLater(position, length, (piece) => (bytes = new Uint8Array(piece)));
+      return { size, bytes };
+    } catch (error) {
+      // A newer snapshot may have replaced it meanwhile.
+      if (error instanceof DiskFault && error.systemCode === "ENOENT") return null;
+      throw error;
     } finally {
       file.close();
     }
@@ -443,7 +450,7 @@ export class RaftLog {
     return openMetadataFiles({ ...files, flushMode, runEnd, fsyncedOffsetMax }, logStartOffset);
   }
 
-  #readUncommitted(from: Offset, maxBytes: number): Uint8Array {
+  protected readUncommitted(from: Offset, maxBytes: number): Uint8Array {
     const batches: Uint8Array[] = [];
     let byteCount = 0;
     for (const each of this.#uncommitted) {

@@ -235,11 +235,11 @@ export class VoterRequests implements QuorumRequests {
     let piece = null;
     if (errorCode === ErrorCode.NONE) {
       const { log } = this.#voter;
+      this.#voter.leading()!.heardOf({ id: replicaId, directoryId: replicaDirectoryId });
       // The bootstrap snapshot is never served: the first leader writes its contents to the log.
-      piece = snapshotId.endOffset === 0 ? null : log.readSnapshot(snapshotId, position, maxBytes);
+      piece = snapshotId.endOffset === 0 ? null : await log.readSnapshot(snapshotId, position, maxBytes);
       if (piece === null) errorCode = ErrorCode.SNAPSHOT_NOT_FOUND;
       else if (position < 0 || position >= piece.size) errorCode = ErrorCode.POSITION_OUT_OF_RANGE;
-      this.#voter.leading()!.heardOf({ id: replicaId, directoryId: replicaDirectoryId });
     }
     const isGiven = errorCode === ErrorCode.NONE;
     const partition = {

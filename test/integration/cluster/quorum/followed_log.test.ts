@@ -11,6 +11,7 @@ import { configRecord } from "../../../../engine/cluster/metadata/configs/topic_
 import { DataDirectoryError } from "../../../../engine/core/model/errors.ts";
 import type { LeaderEpoch, Offset } from "../../../../engine/core/model/offsets.ts";
 import { EMPTY_HISTORY } from "../../../../engine/cluster/raft/history/history.ts";
+import { snapshotFileName } from "../../../../engine/cluster/raft/snapshots/snapshot_file.ts";
 import { FollowedLog } from "../../../../engine/cluster/quorum/followed_log.ts";
 import { contentOf, imageSnapshot } from "../../../support/images.ts";
 import { DATA_DIR, NOW, codecs, crc32c, simulatedDisk } from "../../../support/log_harness.ts";
@@ -62,7 +63,7 @@ describe("followed metadata", () => {
     const { log } = open(simulatedDisk());
     const second = batch(2, 1, set("2"));
     log.append(Buffer.concat([FIRST, second]));
-    const read = (from: number, maxBytes: number) => [...log.read(at(from), maxBytes)];
+    const read = (from: number, maxBytes: number) => [...(log.read(at(from), maxBytes) as Uint8Array)];
     expect([read(0, 1), read(0, 10_000), read(2, 10_000)]).toEqual([[...FIRST], [...FIRST, ...second], [...second]]);
   });
 
@@ -320,7 +321,10 @@ describe("a snapshot", () => {
     disk.releaseSyncs();
     await cut;
     await Bun.sleep(0);
-    expect(log.snapshots.map((id) => [id.endOffset, log.readSnapshot(id, 0, 1) !== null])).toEqual([[at(3), true]]);
+    expect(log.snapshots.map((id) => id.endOffset)).toEqual([at(3)]);
+    const id = log.snapshots[0]!;
+    disk.chill(`${log.folder}/${snapshotFileName(id)}`);
+    expect([(await log.readSnapshot(id, 0, 1))?.bytes.length, disk.coldReads]).toEqual([1, 0]);
   });
 
   test.each([4, 5])("of the leader replaces another history up to %d, whenever the process dies", async (count) => {
