@@ -56,7 +56,10 @@ export function findOriginal(
     if (error instanceof DiskFault || error instanceof KafkaError) return null;
     if (!(error instanceof PendingRead)) throw error;
     // No request waits for this read, so retries could otherwise queue any number of them on a disk that hangs.
-    retrySearches.loading ??= error.loadOrFail().catch(ignore).finally(() => (retrySearches.loading = null));
+    retrySearches.loading ??= error
+      .loadOrFail()
+      .catch(ignore)
+      .finally(() => (retrySearches.loading = null));
     return UNDECIDED;
   } finally {
     retrySearches.spentUntilMs = Math.max(retrySearches.spentUntilMs, nowMs) + search.headersRead / HEADERS_PER_MS;

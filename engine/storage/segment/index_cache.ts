@@ -1,8 +1,11 @@
 import { probe } from "../../core/base/probes.ts";
 import { assert } from "../../core/base/assert.ts";
+import type { Clock } from "../../io/clock.ts";
 import type { DiskFile } from "../../io/disk.ts";
 import type { MappedFile } from "../../../native/mapped_file.ts";
 import { DiskFault } from "../../core/model/errors.ts";
+import { HeaderScanner } from "./header_scanner.ts";
+import { readCachedOrThrow } from "./pending_read.ts";
 
 /**
  * Maps held at once. Linux allows 65,530 per process (vm.max_map_count), and the runtime wants some;
@@ -13,7 +16,11 @@ export const INDEX_MAPS_MAX = 4096;
 /** Such a run lies in one page or two. */
 const RUN_BYTES_MAX = 4096;
 
+/** The kernel is unlikely to evict a page that was in use so recently, and a check costs more than a lookup. */
+export const CACHED_FOR_MS = 1000;
+
 const NOTHING = new Uint8Array(0);
+const DISCARDED = new Uint8Array(2 * RUN_BYTES_MAX);
 
 /** One index file of a sealed segment: whole entries, never changed again. */
 export interface SealedIndexFile {
@@ -41,6 +48,8 @@ interface Pivots {
  * keeps them across one.
  */
 export class IndexCache {
+  /** While it is set, a page that is not in the page cache is a PendingRead instead of a page fault. */
+  requireCached: ((file: DiskFile, at: number, length: number) => void) | null = null;
   readonly #mapsMax: number;
   /** In order of last use. */
   readonly #maps = new Map<SealedIndexFile, MappedFile>();
@@ -75,7 +84,7 @@ export class IndexCache {
       const middle = (first + last) >>> 1;
       if (pivots.isCopied[node] !== 1) {
         const at = middle * entryBytes;
-        load(index.file, map, at, entryBytes);
+        this.#load(index.file, map, at, entryBytes);
         pivots.entries.set(bytes.subarray(at, at + entryBytes), node * entryBytes);
         pivots.isCopied[node] = 1;
       }
@@ -86,7 +95,7 @@ export class IndexCache {
     }
     const start = first * entryBytes;
     const length = (last + 1) * entryBytes - start;
-    load(index.file, map, start, length);
+    this.#load(index.file, map, start, length);
     return length === bytes.length ? bytes : bytes.subarray(start, start + length);
   }
 
@@ -94,7 +103,7 @@ export class IndexCache {
   lastEntry(index: SealedIndexFile, entryBytes: number): Uint8Array {
     if (index.sizeBytes === 0) return NOTHING;
     const map = this.#mapOf(index);
-    load(index.file, map, index.sizeBytes - entryBytes, entryBytes);
+    this.#load(index.file, map, index.sizeBytes - entryBytes, entryBytes);
     return map.bytes().subarray(index.sizeBytes - entryBytes);
   }
 
@@ -134,11 +143,50 @@ export class IndexCache {
     assert(oldest.done === false, "an index cache that is full and empty");
     this.drop(oldest.value);
   }
+
+  #load(file: DiskFile, map: MappedFile, at: number, length: number): void {
+    this.requireCached?.(file, at, length);
+    if (map.load(at, length)) return;
+    // A failed page has no error code. A read gets the device's, and latches the disk like any other.
+    const count = file.read(new Uint8Array(length), 0, length, at);
+    if (!map.load(at, length)) throw new DiskFault("read", file.path, count < length ? "ENODATA" : "EIO");
+  }
 }
 
-function load(file: DiskFile, map: MappedFile, at: number, length: number): void {
-  if (map.load(at, length)) return;
-  // A failed page has no error code. A read gets the device's, and latches the disk like any other.
-  const count = file.read(new Uint8Array(length), 0, length, at);
-  if (!map.load(at, length)) throw new DiskFault("read", file.path, count < length ? "ENODATA" : "EIO");
+/** A walk that may not wait for batch headers does not wait for the pages of these indexes either. */
+export class IndexedScanner extends HeaderScanner {
+  readonly #indexes: IndexCache;
+  readonly #clock: Clock;
+  /** The ranges that were found in the page cache since `#sinceMs`. */
+  #cached = new WeakMap<DiskFile, Set<number>>();
+  #sinceMs = -Infinity;
+
+  constructor(indexes: IndexCache, clock: Clock) {
+    super();
+    this.#clock = clock;
+    this.#indexes = indexes;
+  }
+
+  override run<Result>(mayWait: boolean, walk: () => Result): Result {
+    this.#indexes.requireCached = mayWait ? null : this.#requireCached;
+    try {
+      return super.run(mayWait, walk);
+    } finally {
+      this.#indexes.requireCached = null;
+    }
+  }
+
+  readonly #requireCached = (file: DiskFile, at: number, length: number): void => {
+    const nowMs = this.#clock.monotonicMs();
+    if (nowMs - this.#sinceMs >= CACHED_FOR_MS) {
+      this.#cached = new WeakMap();
+      this.#sinceMs = nowMs;
+    }
+    const key = at * DISCARDED.length + length;
+    const keys = this.#cached.get(file) ?? new Set();
+    if (keys.has(key)) return;
+    // Unlike `isResident`, a read also misses a page that is still on its way from the disk.
+    readCachedOrThrow(file, DISCARDED, length, at);
+    this.#cached.set(file, keys.add(key));
+  };
 }

@@ -10,7 +10,7 @@ import type { Codecs } from "../../core/model/compression.ts";
 import { PRODUCER_EXPIRATION_MS_DEFAULT } from "../../core/model/limits.ts";
 import { Backlog } from "./backlog.ts";
 import { HeaderScanner } from "./header_scanner.ts";
-import { IndexCache } from "./index_cache.ts";
+import { IndexCache, IndexedScanner } from "./index_cache.ts";
 import { LOG_THRESHOLDS } from "./log_thresholds.ts";
 import type { LogThresholds } from "./log_thresholds.ts";
 import { Suspects } from "./suspects.ts";
@@ -98,6 +98,7 @@ export interface LogEnvironmentOptions {
 export function createLogEnvironment(options: LogEnvironmentOptions): LogEnvironment {
   const thresholds: LogThresholds = { ...LOG_THRESHOLDS, ...options.thresholds };
   const backlog = new Backlog();
+  const indexCache = new IndexCache(thresholds.indexMapsMax);
   const gate: AppendGate = {
     reason: null,
     isExhausted: false,
@@ -113,7 +114,7 @@ export function createLogEnvironment(options: LogEnvironmentOptions): LogEnviron
     random: options.random,
     codecs: options.codecs,
     syncer: options.syncer ?? new FileSyncer(options.disk, options.clock),
-    indexCache: new IndexCache(thresholds.indexMapsMax),
+    indexCache,
     tailWriter: new TailWriter(options.clock),
     backlog,
     background: new Background({
@@ -122,7 +123,7 @@ export function createLogEnvironment(options: LogEnvironmentOptions): LogEnviron
       ackCount: () => backlog.releaseCount,
       isUrgent: () => gate.isShort,
     }),
-    scanner: new HeaderScanner(),
+    scanner: options.disk.knowsPageCache ? new IndexedScanner(indexCache, options.clock) : new HeaderScanner(),
     scan: new BatchScan(),
     gate,
     retrySearches: { spentUntilMs: 0, loading: null },

@@ -46,6 +46,19 @@ export class PendingRead extends Error {
   }
 }
 
+/** Like `file.read`, but throws a PendingRead that loads `loadBytes` or more where that would wait for the disk. */
+export function readCachedOrThrow(
+  file: FileReader,
+  target: Uint8Array,
+  length: number,
+  position: number,
+  loadBytes = COLD_READ_BYTES,
+): number {
+  const count = file.readCached(target, 0, length, position);
+  if (count === length || (count >= 0 && file.readCached(target, count, 1, position + count) === 0)) return count;
+  throw PendingRead.onDisk(() => file.warm(position, Math.max(loadBytes, length)));
+}
+
 /** Nothing is wrong with the data, so the caller tries again later, as after any fault that does not latch. */
 export class PagesEvicted extends DiskFault {
   constructor(name: string) {

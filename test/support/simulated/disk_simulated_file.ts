@@ -271,7 +271,9 @@ export class SimulatedFile implements DiskFile {
     const inode = this.#inode();
     if (length > inode.size) this.#disk.fail("map", this.#path, "EINVAL");
     for (const map of this.#maps) if (!map.isMapped) this.#maps.delete(map);
-    const map = new SimulatedMap(inode.bytes(0, length));
+    const map = new SimulatedMap(inode.bytes(0, length), () => {
+      if (inode.isCold) this.#disk.coldReads++;
+    });
     this.#maps.add(map);
     return map;
   }
@@ -396,9 +398,11 @@ const UNMAPPED = new Uint8Array(0);
 
 class SimulatedMap implements MappedFile {
   readonly length: number;
+  readonly #onLoad: () => void;
   #bytes: Uint8Array | null;
 
-  constructor(bytes: Uint8Array) {
+  constructor(bytes: Uint8Array, onLoad: () => void) {
+    this.#onLoad = onLoad;
     this.#bytes = bytes;
     this.length = bytes.length;
   }
@@ -413,6 +417,7 @@ class SimulatedMap implements MappedFile {
   }
 
   load(): boolean {
+    this.#onLoad();
     return true;
   }
 

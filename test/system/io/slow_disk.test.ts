@@ -4,6 +4,7 @@ import { closeSync, fsyncSync, mkdtempSync, openSync, readFileSync, readdirSync,
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Client } from "../../../engine/cluster/client/client.ts";
+import { METADATA_TOPIC_ID } from "../../../engine/core/base/uuid.ts";
 import { produceRequest, produceResponse } from "../../../engine/core/wire/api/00_produce.ts";
 import { fetchRequest, fetchResponse } from "../../../engine/core/wire/api/01_fetch.ts";
 import { metadataRequest, metadataResponse } from "../../../engine/core/wire/api/03_metadata.ts";
@@ -18,6 +19,7 @@ import { FADVISE_DONTNEED } from "../../../native/native.ts";
 import { batchOf, native, until } from "../../support/broker/harness.ts";
 import { commit, deleteTopic, fetch as fetchOffsets, findGroup } from "../../support/group/wire_groups.ts";
 import { Millrace, millrace, problemsIn } from "../../support/programs/millrace.ts";
+import { freePort } from "../../support/programs/process.ts";
 import { REJECT, ShareMemberClient } from "../../support/share/wire_shares.ts";
 
 setDefaultTimeout(240_000);
@@ -55,7 +57,12 @@ describe.skipIf(!canRun)("the event loop", () => {
 
   async function start(properties: object, wrapper: string[] = []) {
     const args = Object.entries({ ...BUSY, ...properties }).flatMap(([name, value]) => ["--set", `${name}=${value}`]);
-    broker = await Millrace.start({ dataDir: join(root, "data"), args, wrapper });
+    broker = await Millrace.start({
+      dataDir: join(root, "data"),
+      args,
+      wrapper,
+      hasListeners: "listeners" in properties,
+    });
     const connect = () => Client.connect({ host: "127.0.0.1", port: broker.port, clientId: "test" });
     [producer, reader] = [await connect(), await connect()];
   }
@@ -141,6 +148,20 @@ describe.skipIf(!canRun)("the event loop", () => {
       ofLoop: calls.filter((line) => line.startsWith(`${broker.pid} `)).map((line) => line.slice(0, 200)),
     };
   }
+
+  /** Options for `traced`: the first read of this file that does not wait finds nothing in the page cache. */
+  function missing(name: string): string[] {
+    return [
+      "-e",
+      "trace=pread64,preadv2",
+      "-e",
+      "inject=preadv2:error=EAGAIN:when=1",
+      "-P",
+      join(broker.dataDir, name),
+    ];
+  }
+
+  const isBlockingRead = (line: string) => line.includes("pread64(");
 
   test.each(["commit", "os"])("with num.io.threads makes no call on the data directory, in mode %s", async (mode) => {
     await start({ "num.io.threads": 3, "flush.mode": mode });
@@ -266,6 +287,58 @@ describe.skipIf(!canRun)("the event loop", () => {
       if (name === "Fetch" || name === "ShareFetch") expect(lines.length).toBeGreaterThan(0);
       expect(await listed(-1)).toBe(12);
     }
+  });
+
+  test.each(["index", "timeindex"])("leaves an evicted page of a mapped %s to a thread", async (suffix) => {
+    await start({ "num.io.threads": 3 });
+    await create("old", 1);
+    for (let round = 0; round < 5; round++) await produce("old", 300_000);
+    const listed = async () => {
+      const request = { replicaId: -1, topics: [{ name: "old", partitions: [{ partitionIndex: 0, timestamp: 1 }] }] };
+      const { topics } = await reader.call({ request: listOffsetsRequest, response: listOffsetsResponse }, request);
+      expect(topics[0]!.partitions[0]).toMatchObject({ errorCode: 0, offset: 0 });
+    };
+    await listed();
+    // Only memory pressure evicts a mapped page, so strace gives the answer that the kernel would give then.
+    const { calls, ofLoop } = await traced(missing(`old-0/${FIRST_LOG.replace("log", suffix)}`), () =>
+      until(async () => {
+        await listed();
+        return readFileSync(join(root, "trace"), "utf8").includes("INJECTED");
+      }, "the page is checked again"),
+    );
+    expect([calls.some(isBlockingRead), ofLoop.filter(isBlockingRead)]).toEqual([true, []]);
+  });
+
+  test("leaves the cold metadata log to a thread when another node fetches it", async () => {
+    const port = freePort();
+    await start({
+      "num.io.threads": 3,
+      "process.roles": "broker,controller",
+      "node.id": 1,
+      listeners: `PLAINTEXT://127.0.0.1:${freePort()},CONTROLLER://127.0.0.1:${port}`,
+      "controller.listener.names": "CONTROLLER",
+      "controller.quorum.voters": `1@127.0.0.1:${port}`,
+    });
+    const fetchMetadata = async (currentLeaderEpoch: number) => {
+      const observer = await Client.connect({ host: "127.0.0.1", port, clientId: "test" });
+      using _ = { [Symbol.dispose]: () => observer.close() };
+      const partitions = [
+        { partition: 0, currentLeaderEpoch, fetchOffset: 0, lastFetchedEpoch: 0, partitionMaxBytes: MIB },
+      ];
+      const topics = [{ topicId: METADATA_TOPIC_ID, partitions }];
+      const request = { maxWaitMs: 60_000, minBytes: 0, maxBytes: MIB, topics, forgottenTopicsData: [] };
+      const { responses } = await observer.call({ request: fetchRequest, response: fetchResponse }, request, 17);
+      return responses[0]!.partitions[0]!;
+    };
+    // At the first fetch, the node closes its connections and reopens its data as a cluster member.
+    await fetchMetadata(0).catch(() => {});
+    await until(() => broker.log.split("millrace ready").length === 3, "it is a cluster member");
+    const { leaderEpoch } = (await fetchMetadata(0)).currentLeader;
+    // A fast device may deliver a page to a read that does not wait, so strace makes the first one miss.
+    const { calls, ofLoop } = await traced(missing(`__cluster_metadata-0/${FIRST_LOG}`), async () => {
+      expect((await fetchMetadata(leaderEpoch)).records!.length).toBeGreaterThan(0);
+    });
+    expect([calls.some(isBlockingRead), ofLoop.filter(isBlockingRead)]).toEqual([true, []]);
   });
 
   test("by default answers Metadata and cached fetches while every call takes a second", async () => {

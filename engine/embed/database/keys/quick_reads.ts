@@ -1,6 +1,6 @@
 import type { Clock } from "../../../io/clock.ts";
 import type { Disk, FileReader } from "../../../io/disk.ts";
-import { PendingRead } from "../../../storage/segment/pending_read.ts";
+import { readCachedOrThrow } from "../../../storage/segment/pending_read.ts";
 
 const QUICK_MS_MAX = 5;
 /** A slow read sends the next ones off the loop for this many times its duration. */
@@ -27,9 +27,7 @@ export class QuickReads {
   read(file: FileReader, target: Uint8Array, length: number, position: number): number {
     const startMs = this.#clock.monotonicMs();
     if (!this.#mustBlock && (startMs < this.#slowUntilMs || this.#disk.hasThreads)) {
-      const cached = file.readCached(target, 0, length, position);
-      if (cached === length || (cached >= 0 && file.readCached(target, cached, 1, position + cached) === 0)) return cached;
-      throw PendingRead.onDisk(() => file.warm(position, Math.max(LOAD_BYTES_MIN, length)));
+      return readCachedOrThrow(file, target, length, position, LOAD_BYTES_MIN);
     }
     const count = file.read(target, 0, length, position);
     const tookMs = this.#clock.monotonicMs() - startMs;

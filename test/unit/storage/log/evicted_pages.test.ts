@@ -1,9 +1,10 @@
 /** Lookups and upkeep leave cold pages to a read off the event loop, however often those are evicted. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import type { LogConfig } from "../../../../engine/core/config/log_config.ts";
 import { DiskFault } from "../../../../engine/core/model/errors.ts";
 import type { Offset, TimestampMs } from "../../../../engine/core/model/offsets.ts";
-import { LOOKS_MAX } from "../../../../engine/storage/segment/pending_read.ts";
+import { CACHED_FOR_MS } from "../../../../engine/storage/segment/index_cache.ts";
+import { LOOKS_MAX, PendingRead } from "../../../../engine/storage/segment/pending_read.ts";
 import { LOG_DIR, NOW, appended, makeBatch, openLog } from "../../../support/log_harness.ts";
 import type { OpenedLog } from "../../../support/log_harness.ts";
 
@@ -20,6 +21,34 @@ async function sealed(config: Partial<LogConfig> = {}): Promise<OpenedLog> {
   await opened.log.roll();
   return opened;
 }
+
+test("a read by offset waits for an index page that was evicted after its first use", async () => {
+  const { clock, disk, log } = await sealed();
+  const plan = (from: number): unknown => log.planRead(from as Offset, log.stableOffset, 1, true);
+  expect(plan(3)).toMatchObject({ startOffset: 3 });
+  clock.advance(CACHED_FOR_MS);
+  disk.chill(`${FIRST}.index`);
+  const pending = plan(12);
+  expect(pending).toBeInstanceOf(PendingRead);
+  await (pending as PendingRead).loadOrFail();
+  expect([plan(12), disk.coldReads]).toMatchObject([{ startOffset: 12 }, 0]);
+});
+
+test("lookups in quick succession check an index page once", async () => {
+  const { log } = await sealed();
+  using reads = spyOn(log.sealedSegments[0]!.files.offsetIndex, "readCached");
+  for (const from of [12, 3, 7]) log.planRead(from as Offset, log.stableOffset, 1, true);
+  expect(reads).toHaveBeenCalledTimes(1);
+});
+
+test.each(["index", "timeindex"])("a lookup by time waits for an evicted page of the %s", async (suffix) => {
+  const { clock, disk, log } = await sealed();
+  const find = (ms: number): unknown => log.offsetForTimestamp((NOW + ms) as TimestampMs, log.stableOffset);
+  expect(find(3)).toMatchObject({ offset: 3 });
+  clock.advance(CACHED_FOR_MS);
+  disk.chill(`${FIRST}.${suffix}`);
+  expect([await find(12), disk.coldReads]).toMatchObject([{ offset: 12 }, 0]);
+});
 
 test.each([
   ["time", { retentionMs: 1 }],
