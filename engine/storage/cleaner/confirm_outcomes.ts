@@ -2,6 +2,7 @@ import type { Offset } from "../../core/model/offsets.ts";
 import { CONTROL_BIT } from "../../core/model/record_batch.ts";
 import type { Log } from "../log/log.ts";
 import { HeaderScanner } from "../segment/header_scanner.ts";
+import { whenLoaded } from "../segment/pending_read.ts";
 import { positionOf } from "../segment/segment_lookup.ts";
 import type { CleaningPace } from "./clean_pace.ts";
 import { wrongIndex } from "./clean_transactions.ts";
@@ -20,11 +21,15 @@ export async function confirmOutcomes(
   const unfinished = transactions.unfinished();
   if (unfinished.size === 0) return;
   const scanner = new HeaderScanner();
+  const cached = <Result>(look: () => Result): Result | Promise<Result> => {
+    const found = whenLoaded(log.dir, () => scanner.run(false, look));
+    return found instanceof Promise ? pace.during(found) : found;
+  };
   for (const segment of log.readableSegments.filter(({ readableEnd }) => readableEnd > from)) {
-    const position = positionOf(segment, Math.max(from, segment.baseOffset) as Offset, scanner);
+    const position = await cached(() => positionOf(segment, Math.max(from, segment.baseOffset) as Offset, scanner));
     if (position < 0) continue;
     scanner.start(segment.file, position, segment.readableBytes);
-    while (scanner.next()) {
+    while (await cached(() => scanner.next())) {
       const { attributes, lastOffset, producerId } = scanner;
       const expected = (attributes & CONTROL_BIT) === 0 ? undefined : unfinished.get(producerId);
       if (expected !== undefined) {

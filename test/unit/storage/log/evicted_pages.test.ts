@@ -3,6 +3,7 @@ import { expect, spyOn, test } from "bun:test";
 import type { LogConfig } from "../../../../engine/core/config/log_config.ts";
 import { DiskFault } from "../../../../engine/core/model/errors.ts";
 import type { Offset, TimestampMs } from "../../../../engine/core/model/offsets.ts";
+import { confirmOutcomes } from "../../../../engine/storage/cleaner/confirm_outcomes.ts";
 import { CACHED_FOR_MS } from "../../../../engine/storage/segment/index_cache.ts";
 import { LOOKS_MAX, PendingRead } from "../../../../engine/storage/segment/pending_read.ts";
 import { LOG_DIR, NOW, appended, makeBatch, openLog } from "../../../support/log_harness.ts";
@@ -80,4 +81,17 @@ test.each([
   disk.setModifiedMs(`${FIRST}.log`, NOW);
   expect(await log.retention.enforce((clock.wallMs() + 1_000) as TimestampMs, log.stableOffset)).toBe(1);
   expect(disk.coldReads).toBe(0);
+});
+
+test("the cleaner's search for transaction markers waits for no cold page on the event loop", async () => {
+  const { disk, log } = await sealed();
+  disk.chill(`${FIRST}.log`);
+  const transactions = { unfinished: () => new Map([[7, null]]) };
+  const pace = { isOver: false, during: (wait: Promise<unknown>) => wait };
+  using warm = spyOn(log.sealedSegments[0]!.file, "warm");
+  await confirmOutcomes(log, transactions as never, 5 as Offset, pace as never);
+  expect({ blockingReads: disk.coldReads, hasLoaded: warm.mock.calls.length > 0 }).toEqual({
+    blockingReads: 0,
+    hasLoaded: true,
+  });
 });
