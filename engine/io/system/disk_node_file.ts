@@ -448,6 +448,8 @@ export class NodeDiskFile implements DiskFile {
   }
 
   watchOpens(): void {
+    // A user has few inotify descriptors, and only a broker relies on verified bytes.
+    if (this.#context.pace.mayBlock) return;
     if (this.#slot.fd >= 0 && !this.isClosed) this.#trust?.watch(this.#slot.fd);
   }
 
