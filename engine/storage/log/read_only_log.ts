@@ -275,7 +275,7 @@ export class ReadOnlyLog {
     this.#extendTail(tail);
   }
 
-  /** As Log.planBlockingRead. */
+  /** As Log.planRead, but it waits for the disk. */
   planRead(from: Offset, maxBytes: number, minOneBatch: boolean, bound = Infinity): ReadPlan | OutOfRange {
     const plan = this.#tryPlan(from, bound, maxBytes, minOneBatch, true);
     if (plan !== null) return plan;
@@ -423,8 +423,8 @@ export class ReadOnlyLog {
       if (count === 0) return; // the owner has trimmed the file since its size was read
       const result = scanStored(scans(), this.#chunk, count, this.#scan);
       for (let row = 0; row < this.#scan.count; row++) {
-        if (this.#scan.baseOffset[row]! < end) return;
-        end = (this.#scan.lastOffset[row]! + 1) as Offset;
+        // A batch that is out of order counts too: the one before it may be the damaged one, and a read must see both.
+        end = Math.max(end, this.#scan.lastOffset[row]! + 1) as Offset;
         tail.lastBatchAt = position;
         position += this.#scan.size[row]!;
         tail.extend(position, end);

@@ -6,7 +6,7 @@ import { SMALL_READ_BYTES_MAX } from "../segment/header_scanner.ts";
 import type { HeaderScanner } from "../segment/header_scanner.ts";
 import type { FileRange, ReadPlan } from "../segment/read_plan.ts";
 import type { ReadableSegment } from "../segment/segment.ts";
-import { outOfOrder, positionOf } from "../segment/segment_lookup.ts";
+import { confirmOffset, outOfOrder, positionOf } from "../segment/segment_lookup.ts";
 
 /** A place in the log that is known without a lookup: offset `offset` starts at `position` of `file`. */
 export interface KnownPosition {
@@ -65,6 +65,7 @@ function findRanges(
       // The reader would wait for ever for the log to pass such a batch.
       if (scanner.lastOffset >= segment.readableEnd) throw outOfOrder(segment, scanner);
       if (scanner.lastOffset >= upTo) break;
+      confirmOffset(segment, scanner);
       startOffset = scanner.baseOffset;
       if (scanner.magic < MAGIC_V2 && startOffset > from) startOffset = from; // told by its last offset only
       if (request.minOneBatch) left = Math.max(left, scanner.sizeBytes);

@@ -56,8 +56,8 @@ export class BatchVerifier {
   neededBytes = BATCH_HEADER_BYTES;
   /** All batches before it are intact. */
   readonly verified: { position: number; nextOffset: Offset };
-  /** The batch at `verified` is not. */
-  isDamaged = false;
+  /** Why the batch at `verified` is not. */
+  flaw: string | null = null;
   readonly #end: Boundary;
   readonly #accept: ExpectedBatches["accept"] | null;
   /** Behind the last batch with a right checksum. */
@@ -71,6 +71,10 @@ export class BatchVerifier {
     this.verified = { position: start.position, nextOffset: start.nextOffset };
     this.#end = end;
     this.#accept = accept;
+  }
+
+  get isDamaged(): boolean {
+    return this.flaw !== null;
   }
 
   /** Where the batch ends that it is in the middle of. */
@@ -133,11 +137,12 @@ export class BatchVerifier {
 
   #note(batch: VerifiedBatch, end: number): void {
     const { baseOffset, lastOffset } = batch;
-    this.isDamaged = baseOffset < this.#least || lastOffset < baseOffset;
-    if (this.isDamaged) return;
-    this.#confirm();
-    this.isDamaged = lastOffset >= this.#end.nextOffset || this.#accept?.(batch) === false;
-    if (this.isDamaged) return;
+    const isInOrder = baseOffset >= this.#least && lastOffset >= baseOffset;
+    if (isInOrder) this.#confirm();
+    if (!isInOrder || lastOffset >= this.#end.nextOffset || this.#accept?.(batch) === false) {
+      this.flaw = "its offset is out of order";
+      return;
+    }
     const isCertain = baseOffset === this.#least || end === this.#end.position;
     this.#least = lastOffset + 1;
     this.#lastEnd = end;
@@ -151,7 +156,7 @@ export class BatchVerifier {
 
   #failChecksum(): void {
     this.#confirm();
-    this.isDamaged = true;
+    this.flaw = "its CRC does not match";
   }
 }
 

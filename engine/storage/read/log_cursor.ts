@@ -12,6 +12,7 @@ import { startsLegacy, upgradedRun } from "../../io/codecs/legacy_upgrade.ts";
 import type { UpgradeTools } from "../../io/codecs/legacy_upgrade.ts";
 import { FILE_CLOSED } from "../../io/disk.ts";
 import { scans } from "../../io/scans.ts";
+import { BatchVerifier } from "../log/verify_batches.ts";
 import { LOOKS_MAX, PendingRead } from "../segment/pending_read.ts";
 import type { FileRange } from "../segment/read_plan.ts";
 import { copyRanges } from "./copy_ranges.ts";
@@ -181,31 +182,27 @@ export class LogCursor<Plan extends RecordsPlan = RecordsPlan> {
   }
 
   #take(bytes: Uint8Array, { abortedTransactions, ranges }: RecordsPlan, end: number): BatchRun {
-    const { crc32c } = scans();
-    const { logEndOffset } = this.#source.log;
+    // The plan has confirmed the offset of the first batch.
+    const first = bytes.length < batch.BATCH_HEADER_BYTES ? this.offset : batch.baseOffsetOf(bytes, 0);
+    const logEnd = { position: Infinity, nextOffset: this.#source.log.logEndOffset };
+    const verifier = new BatchVerifier({ position: 0, nextOffset: first }, logEnd);
+    verifier.take(bytes, bytes.length);
     const aborted = abortedTransactions === null ? null : new AbortedProducers(abortedTransactions);
     const spans: BatchSpan[] = [];
-    let [next, flaw] = [this.offset, "there is no complete batch there"];
-    for (const span of batchesIn(bytes, 0, bytes.length)) {
-      const baseOffset = batch.baseOffsetOf(bytes, span.start);
-      const after = batch.nextOffsetOf(bytes, span.start);
-      const isIntact = crc32c(bytes, span.start + batch.ATTRIBUTES_AT, span.end) === batch.crcOf(bytes, span.start);
-      // Only the first batch may begin before the offset that was asked for.
-      if (!isIntact || after > logEndOffset || (next > this.offset && baseOffset < next)) {
-        flaw = isIntact ? "its offset is out of order" : "its CRC does not match";
-        break;
-      }
-      if (baseOffset >= end) {
+    let next = this.offset;
+    for (const span of batchesIn(bytes, 0, verifier.verified.position)) {
+      if (batch.baseOffsetOf(bytes, span.start) >= end) {
         next = end as Offset; // a compaction has taken what was left before it
         break;
       }
+      const after = batch.nextOffsetOf(bytes, span.start);
       if (after <= next) continue;
       next = after;
       if (aborted?.covers(bytes, span) !== true) spans.push(span);
     }
     if (next === this.offset) {
       this.#source.reportDamage(next, this.#isolation);
-      throw damagedBatch(this.#source, next, flaw);
+      throw damagedBatch(this.#source, next, verifier.flaw ?? "there is no complete batch there");
     }
     this.offset = next;
     return { bytes, spans, next, ranges };

@@ -22,6 +22,7 @@ const INTERVAL_BYTES = 4 * 1024 + batch.BATCH_HEADER_BYTES;
 const READ_BYTES_MIN = 512;
 
 const CHUNK_BYTES_MAX = INTERVAL_BYTES + SMALL_READ_BYTES_MAX;
+const PEEKED = new Uint8Array(8);
 
 /** Why a walk over headers ended. */
 export type ScanEnd = "end" | "damaged";
@@ -130,6 +131,14 @@ export class HeaderScanner {
     this.#position = position;
     this.#nextPosition = position + size;
     return true;
+  }
+
+  /** The offset field of the next header, or -1 if the file ends before it. The walk stays where it is. */
+  peekOffset(): number {
+    const at = this.#nextPosition - this.#chunkStart;
+    if (this.#nextPosition + PEEKED.length <= this.#chunkEnd) return batch.baseOffsetOf(this.#chunk, at);
+    const count = this.#read(PEEKED, PEEKED.length, this.#nextPosition, PEEKED.length);
+    return count === PEEKED.length ? batch.baseOffsetOf(PEEKED, 0) : -1;
   }
 
   /** What is no batch of format 2 may be a message of an earlier one. */

@@ -64,6 +64,17 @@ export function nextInOrder(segment: ReadableSegment, scanner: HeaderScanner): b
   return isThere;
 }
 
+/** For the batch that `positionOf` has found. No checksum covers its offset, so a neighbour has to confirm it. */
+export function confirmOffset(segment: ReadableSegment, scanner: HeaderScanner): void {
+  const { file, readableBytes, readableEnd } = segment;
+  const { baseOffset, lastOffset, nextPosition, position } = scanner;
+  if (file.verified.runAt(position) !== null) return;
+  if (lastOffset + 1 === (nextPosition < readableBytes ? scanner.peekOffset() : readableEnd)) return;
+  requireTrueGap(segment, baseOffset, position, scanner);
+  scanner.start(file, position, readableBytes);
+  scanner.next();
+}
+
 /**
  * No batch has `offset`, and the next is at `position`. Compaction leaves that; but so does a damaged offset,
  * which no checksum covers, and a reader would skip records. Then the batches around are out of order.
@@ -75,7 +86,7 @@ function requireTrueGap(segment: ReadableSegment, offset: Offset, position: numb
   for (let least: number = baseOffset; scanner.next(); least = scanner.lastOffset + 1) {
     const { baseOffset: first, lastOffset: last } = scanner;
     if (first < least || last < first || last >= readableEnd) throw outOfOrder(segment, scanner);
-    if (scanner.position > position) return;
+    if (scanner.position > position || (scanner.position === position && first === least)) return;
   }
 }
 
