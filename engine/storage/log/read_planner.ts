@@ -59,6 +59,8 @@ function findRanges(
     if (segment.baseOffset >= upTo || (left <= 0 && !(request.minOneBatch && byteCount === 0))) break;
     if (request.opener !== undefined) segment.requireOpen?.(request.opener);
     let start = 0;
+    /** The offset after a range that is exactly one batch. */
+    let afterOne = -1;
     if (byteCount === 0) {
       start = positionOf(segment, from, scanner, request.maxBytes);
       if (start < 0) continue;
@@ -71,6 +73,7 @@ function findRanges(
       if (request.minOneBatch) left = Math.max(left, scanner.sizeBytes);
       // Part of one batch is of no use to anybody (Kafka, since KIP-74, sends nothing then).
       if (left < scanner.sizeBytes) break;
+      if (left === scanner.sizeBytes) afterOne = scanner.lastOffset + 1;
       if (left < 2 * scanner.sizeBytes) {
         scanner.bookmarks.put(segment, (scanner.lastOffset + 1) as Offset, scanner.nextPosition);
       }
@@ -82,7 +85,8 @@ function findRanges(
     const baseOffset = byteCount === 0 ? startOffset : segment.baseOffset;
     ranges.push({ segment, file: segment.file, position: start, baseOffset, length, loaded });
     const isCut = start + length < end;
-    endOffset = Math.min(upTo, isCut ? segment.offsetBeyond(start + length) : segment.readableEnd) as Offset;
+    const beyond = isCut && afterOne < 0 ? segment.offsetBeyond(start + length) : segment.readableEnd;
+    endOffset = Math.min(upTo, isCut && afterOne >= 0 ? afterOne : beyond) as Offset;
     if (!isCut) scanner.bookmarks.put(segment, endOffset, end);
     byteCount += length;
     left -= length;

@@ -163,7 +163,8 @@ export class HeaderScanner {
 
   /** Lets the walks of this tick use the chunk, if all of it is verified. */
   #keep(file: SegmentFile): void {
-    if (this.#isKept || this.#chunkEnd === 0 || !file.verified.covers(this.#chunkStart, this.#chunkEnd)) return;
+    if (this.#isKept || this.#chunkEnd === 0) return;
+    if ((file.verified.endFrom(this.#chunkStart)?.position ?? 0) < this.#chunkEnd) return;
     this.#isKept = true;
     if (!this.#isDropQueued) queueMicrotask(this.#dropKept);
     this.#isDropQueued = true;

@@ -1,6 +1,7 @@
 import { ignore } from "../../io/async/wait.ts";
 import type { DirectReader, DiskFile, FileReader, Soon } from "../../io/disk.ts";
 import { VerifiedBytes } from "./verified_bytes.ts";
+import type { Run } from "./verified_bytes.ts";
 
 /** The largest page of any platform. A read brings in whole pages. */
 const PAGE_BYTES_MAX = 64 * 1024;
@@ -79,7 +80,13 @@ export class TailedFile implements SegmentFile {
   /** Before a read that may go to the disk. Verified pages in its reach stay verified only if they are there now. */
   #mayLoad(position: number, length: number): void {
     const end = position + length + READAHEAD_REACH_BYTES;
-    this.#verified?.forget(position - PAGE_BYTES_MAX, end, (from, count) => this.#isResident(from, count));
+    this.#verified?.forget(position - PAGE_BYTES_MAX, end, (from, count, run) => !this.#hasEvicted(from, count, run));
+  }
+
+  #hasEvicted(position: number, length: number, run: Readonly<Run>): boolean {
+    const stored = this.storedLength(position, length);
+    const end = position + this.storedLength(position, run.position - position);
+    return stored > 0 && this.#file.hasEvicted(position, stored, run.start, end);
   }
 
   /**
@@ -142,10 +149,7 @@ export class TailedFile implements SegmentFile {
     const run = this.#verified?.runAt(position) ?? null;
     // A fast device may deliver a missing page before the read that does not wait has given up on it.
     if (run === null || run.position < position + length) this.#mayLoad(position, length);
-    else if (stored > 0) {
-      const end = position + this.storedLength(position, run.position - position);
-      if (this.#file.hasEvicted(position, stored, run.start, end)) this.#missed(pageStartOf(position), length);
-    }
+    else if (this.#hasEvicted(position, length, run)) this.#missed(pageStartOf(position), length);
     const count = stored > 0 ? this.#file.readCached(target, targetAt, stored, position) : 0;
     if (count < stored) this.#missed(count < 0 ? pageStartOf(position) : position + count, length);
     return this.#withTail(target, targetAt, length, position, count);
@@ -190,14 +194,10 @@ export class TailedFile implements SegmentFile {
   }
 
   isResident(position: number, length: number): boolean {
-    if (this.#isResident(position, length)) return true;
+    const stored = this.storedLength(position, length);
+    if ((stored === 0 && length > 0) || this.#file.isResident(position, stored)) return true;
     this.#missed(pageStartOf(position), length);
     return false;
-  }
-
-  #isResident(position: number, length: number): boolean {
-    const stored = this.storedLength(position, length);
-    return (stored === 0 && length > 0) || this.#file.isResident(position, stored);
   }
 
   warm(position: number, length: number, isExact?: boolean): Promise<void> {

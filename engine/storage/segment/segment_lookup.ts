@@ -68,7 +68,7 @@ export function nextInOrder(segment: ReadableSegment, scanner: HeaderScanner): b
 export function confirmOffset(segment: ReadableSegment, scanner: HeaderScanner): void {
   const { file, readableBytes, readableEnd } = segment;
   const { baseOffset, lastOffset, nextPosition, position } = scanner;
-  if (file.verified.runAt(position) !== null) return;
+  if (file.verified.endFrom(position) !== null) return;
   if (lastOffset + 1 === (nextPosition < readableBytes ? scanner.peekOffset() : readableEnd)) return;
   requireTrueGap(segment, baseOffset, position, scanner);
   scanner.start(file, position, readableBytes);

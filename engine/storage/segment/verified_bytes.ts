@@ -1,4 +1,5 @@
 import { assert } from "../../core/base/assert.ts";
+import { partitionPoint } from "../../core/base/partition_point.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import type { DiskFile } from "../../io/disk.ts";
 
@@ -10,7 +11,7 @@ export interface Boundary {
 }
 
 /** Whole batches, from `start` to the boundary. */
-interface Run {
+export interface Run {
   start: number;
   position: number;
   nextOffset: Offset;
@@ -20,10 +21,10 @@ type WatchedFile = Pick<DiskFile, "mayBeReloaded" | "watchOpens">;
 
 /** A smaller file gets no watch, because verifying it again costs little. */
 const WATCHED_BYTES_MIN = 256 * 1024;
-/** Lookups are linear, and each scattered read leaves a run. */
+/** Each scattered read leaves a run. */
 const RUNS_MAX = 1024;
 /** A run is forgotten as a whole, so it stops growing at this size. */
-const RUN_BYTES_MAX = 64 * 1024 * 1024;
+const RUN_BYTES_MAX = 4 * 1024 * 1024;
 /** Readers retry at once, and must not have the same bad batch read each time. */
 export const DAMAGED_FOR_MS = 5_000;
 
@@ -39,6 +40,8 @@ export class VerifiedBytes {
   readonly #file: WatchedFile;
   /** Ascending, and without overlaps. */
   #runs: Run[] = [];
+  /** The adjacent runs that `endFrom` has found last. One fetch asks several times, and most ask the same. */
+  #known: Run | null = null;
   #nowMs = 0;
   #damage: { readonly position: number; readonly sinceMs: number } | null = null;
 
@@ -62,7 +65,7 @@ export class VerifiedBytes {
   }
 
   #forgetIfReloaded(): void {
-    if (this.#file.mayBeReloaded()) this.#runs = [];
+    if (this.#file.mayBeReloaded()) this.forget(0, Infinity);
   }
 
   /** The run that has this byte, if it is verified. */
@@ -73,11 +76,14 @@ export class VerifiedBytes {
 
   /** Where the verified batches end that go on from this byte. Null: the byte is not verified. */
   endFrom(position: number): Boundary | null {
+    const known = this.#known;
+    if (known !== null && known.start <= position && position < known.position) return known;
     const runs = this.#runs;
     let index = this.#indexAt(position);
     if (index < 0 || runs[index]!.position <= position) return null;
+    const { start } = runs[index]!;
     while (index + 1 < runs.length && runs[index + 1]!.start === runs[index]!.position) index++;
-    return runs[index]!;
+    return (this.#known = { start, position: runs[index]!.position, nextOffset: runs[index]!.nextOffset });
   }
 
   covers(start: number, end: number): boolean {
@@ -89,6 +95,7 @@ export class VerifiedBytes {
     assert(start < end, "no bytes were verified", start, end);
     this.#forgetIfReloaded();
     if (this.#runs.length >= RUNS_MAX) this.#runs = [];
+    this.#known = null;
     if (end >= WATCHED_BYTES_MIN) this.#file.watchOpens();
     const runs = this.#runs;
     let index = this.#indexAt(start);
@@ -107,19 +114,20 @@ export class VerifiedBytes {
   }
 
   /** Forgets each run that has bytes in [start, end), unless `isKept` says so of those bytes. */
-  forget(start: number, end: number, isKept?: (position: number, length: number) => boolean): void {
+  forget(start: number, end: number, isKept?: (from: number, length: number, run: Readonly<Run>) => boolean): void {
     if (this.#runs.length === 0) return;
+    this.#known = null;
     this.#runs = this.#runs.filter((run) => {
       const from = Math.max(start, run.start);
       const length = Math.min(end, run.position) - from;
-      return length <= 0 || isKept?.(from, length) === true;
+      return length <= 0 || isKept?.(from, length, run) === true;
     });
   }
 
   /** The last run that starts at or before `position`, or -1. Most reads and all writes are at the end. */
   #indexAt(position: number): number {
-    let index = this.#runs.length - 1;
-    while (index >= 0 && this.#runs[index]!.start > position) index--;
-    return index;
+    const runs = this.#runs;
+    if (runs.length === 0 || runs[runs.length - 1]!.start <= position) return runs.length - 1;
+    return partitionPoint(runs.length, (index) => runs[index]!.start <= position) - 1;
   }
 }
