@@ -106,6 +106,7 @@ export class RunRecords<Field> implements RecordSource<RecordOf<Field>> {
 
   #open({ start }: BatchSpan, decompressed: Uint8Array, takeField?: TakeField<Field>): void {
     this.#records = new RecordCursor(this.#run.bytes, start, decompressed, takeField);
+    if (batch.baseOffsetOf(this.#run.bytes, start) < this.#reading.from) this.#records.skipTo(this.#reading.from);
   }
 
   /** Adds the batch's offset to a decoding error. The failing batch is the one before #at. */

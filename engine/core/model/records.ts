@@ -269,6 +269,19 @@ export class RecordCursor<Field = Uint8Array> {
     return this.#index < this.#count;
   }
 
+  /** Passes the records below `offset` without their fields. It leaves a malformed one to `next`. */
+  skipTo(offset: Offset): void {
+    const long = new VarintCursor(this.#bytes, this.#at, this.#bytes.length);
+    for (; this.#index < this.#count; this.#index++) {
+      const length = long.readVarint();
+      const end = long.at++ + length;
+      long.readVarlong();
+      const isBelow = this.#baseOffset + long.readVarint() < offset;
+      if (!isBelow || long.bad || end < long.at || end > long.end) return;
+      this.#at = long.at = end;
+    }
+  }
+
   /** Null behind the last one. */
   next(): RecordOf<Field> | null {
     const bytes = this.#bytes;

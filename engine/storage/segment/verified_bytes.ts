@@ -31,8 +31,8 @@ export const DAMAGED_FOR_MS = 5_000;
 /**
  * VerifiedBytes: the batches of one file that are known to be intact in the page cache, because this process has
  * written or verified them, and has seen none of them evicted since. Cached alone is not enough: the kernel's
- * readahead and other readers bring in pages that nobody has verified. If that may have been another process, `advanceTo`,
- * `covers` and `add` forget everything.
+ * readahead and other readers bring in pages that nobody has verified. If that may have been another process,
+ * `advanceTo`, `covers` and `add` forget everything.
  *
  * Owner: a segment's file, which reports every read that may go to the disk. `advanceTo` tells it the time.
  */

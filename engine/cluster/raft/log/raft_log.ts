@@ -209,7 +209,7 @@ export class RaftLog {
     return this.#state.controls;
   }
 
-  /** Whole batches from `from` on; at least one, if there is any. A promise for committed ones, which are in the files. */
+  /** Whole batches from `from` on; at least one, if there is any. Committed ones come from the files. */
   read(from: Offset, maxBytes: number): Soon<Uint8Array> {
     // An I/O thread may still be writing the newest ones, and followers should not wait for that.
     if (from >= this.appliedOffset) return this.readUncommitted(from, maxBytes);
