@@ -83,7 +83,8 @@ export class VerifiedBytes {
     if (index < 0 || runs[index]!.position <= position) return null;
     const { start } = runs[index]!;
     while (index + 1 < runs.length && runs[index + 1]!.start === runs[index]!.position) index++;
-    return (this.#known = { start, position: runs[index]!.position, nextOffset: runs[index]!.nextOffset });
+    this.#known = { start, position: runs[index]!.position, nextOffset: runs[index]!.nextOffset };
+    return this.#known;
   }
 
   covers(start: number, end: number): boolean {
