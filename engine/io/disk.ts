@@ -222,8 +222,8 @@ export interface DiskFile extends FileReader {
    */
   hasEvicted(position: number, length: number, start: number, end: number): boolean;
   /**
-   * Whether another process may have read evicted pages back since the last true answer. It is up to about a second
-   * late, and says so every second unless `watchOpens` has succeeded.
+   * Whether another process may have read evicted pages back since the last true answer. It says so every
+   * second unless `watchOpens` has succeeded.
    */
   mayBeReloaded(): boolean;
   /** Tries to have the system report who opens the file. Watches are scarce. */

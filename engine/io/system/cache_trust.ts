@@ -6,6 +6,8 @@ export const TRUST_MS = 1_000;
 /** A reader needs several reads within one period to make progress, so slow reads lengthen it. */
 const READS_PER_PERIOD = 8;
 const TRUST_MS_MAX = 60_000;
+/** Asking a watch is a system call. */
+const ASKED_EVERY_MS = 1;
 
 const watchesOf = new WeakMap<Native, OpenWatches>();
 
@@ -22,6 +24,7 @@ export class CacheTrust {
   #mayWatch = true;
   #sinceMs: number;
   #periodMs = TRUST_MS;
+  #askedAtMs = -Infinity;
 
   constructor(native: Native, nowMs: number) {
     this.#watches = watchesOf.get(native) ?? new OpenWatches(native);
@@ -29,14 +32,17 @@ export class CacheTrust {
     this.#sinceMs = nowMs;
   }
 
-  /** True once for each period that ends without an intact watch. */
+  /** True when its watch has ended, and once for each period that ends without one. */
   hasLapsed(nowMs: number): boolean {
-    if (nowMs - this.#sinceMs < this.#periodMs) return false;
-    this.#sinceMs = nowMs;
-    this.#periodMs = TRUST_MS;
-    if (this.#watch !== null && this.#watches.isIntact(this.#watch, nowMs)) return false;
+    const isOver = nowMs - this.#sinceMs >= this.#periodMs;
+    if (!isOver && (this.#watch === null || nowMs - this.#askedAtMs < ASKED_EVERY_MS)) return false;
+    this.#askedAtMs = nowMs;
+    const isIntact = this.#watch !== null && this.#watches.isIntact(this.#watch, nowMs);
+    if (isOver) this.#periodMs = TRUST_MS;
+    if (isOver || !isIntact) this.#sinceMs = nowMs;
+    if (isIntact) return false;
     this.#watch = null;
-    this.#mayWatch = true;
+    this.#mayWatch = isOver;
     return true;
   }
 

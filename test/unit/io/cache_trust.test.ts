@@ -61,3 +61,15 @@ test("watches are bounded, idle ones make room, and the last file closes the des
   for (const trust of trusts) trust.close();
   expect([kernel.watchers, kernel.watched.size]).toEqual([0, 0]);
 });
+
+test("an open ends the trust at once, but only once in a period, so that readers make progress", () => {
+  const kernel = new Kernel();
+  const trust = kernel.watch(1);
+  const lapsed = [10, 20, 30, 10 + TRUST_MS].map((ms) => {
+    kernel.events.push(1);
+    const hasLapsed = trust.hasLapsed(ms);
+    trust.watch(1);
+    return hasLapsed;
+  });
+  expect(lapsed).toEqual([true, false, false, true]);
+});
