@@ -1,26 +1,23 @@
 import { Codec, CompressionError } from "../../core/model/compression.ts";
 import type { Codecs } from "../../core/model/compression.ts";
-import { isLegacyMessage, packedLegacyOf, readLegacy, readWrapped } from "../../io/codecs/legacy_message.ts";
+import { packedLegacyOf, readLegacy, readWrapped } from "../../io/codecs/legacy_message.ts";
 import type { LegacyRecord } from "../../io/codecs/legacy_message.ts";
 import { NO_EPOCH, NO_TIMESTAMP } from "../../core/model/offsets.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../../core/model/offsets.ts";
 import {
-  ATTRIBUTES_AT,
   BATCH_HEADER_BYTES,
   CODEC_MASK,
   MAGIC_V2,
   TIMESTAMP_TYPE_BIT,
   baseTimestampOf,
-  crcOf,
   magicOf,
 } from "../../core/model/record_batch.ts";
 import { RecordsError, readRecords } from "../../core/model/records.ts";
 import type { Disk } from "../../io/disk.ts";
-import { scans } from "../../io/scans.ts";
-import { whenLoaded } from "../segment/pending_read.ts";
+import { PendingRead, whenLoaded } from "../segment/pending_read.ts";
 import type { HeaderScanner } from "../segment/header_scanner.ts";
 import type { ReadableSegment } from "../segment/segment.ts";
-import { DamagedSegment, nextInOrder, positionOf } from "../segment/segment_lookup.ts";
+import { intactBatch, nextInOrder, positionOf } from "../segment/segment_lookup.ts";
 import { RecordHeads } from "./record_headers.ts";
 import { Semaphore } from "../../io/async/semaphore.ts";
 
@@ -55,10 +52,13 @@ export interface TimestampQuery {
 
 type Found = TimestampHit | null | Promise<TimestampHit | null>;
 
+/** A walk verifies so much in one turn. It is long only where timestamps do not rise. */
+const PASSED_BYTES_MAX = 1024 * 1024;
+
 /**
- * The first record in [from, upTo) whose timestamp is at or after the one asked for. Headers are walked
- * from where the time index points; only the batch that may hold it is read. A promise only when that
- * batch is compressed or cold.
+ * The first record in [from, upTo) whose timestamp is at or after the one asked for. Batches are walked
+ * from where the time index points; only the one that may hold it is decoded. A promise only when that
+ * batch is compressed, or the walk is cold or long.
  */
 export function findTimestamp(query: TimestampQuery): Found {
   return whenLoaded("a log by time", () => query.scanner.run(query.mayWait, () => walkToTimestamp(query)));
@@ -66,6 +66,7 @@ export function findTimestamp(query: TimestampQuery): Found {
 
 function walkToTimestamp(query: TimestampQuery): Found {
   const { scanner, from } = query;
+  let passedBytes = 0;
   for (const segment of query.segments()) {
     if (segment.baseOffset >= query.upTo) return null;
     if (segment.readableEnd <= from) continue;
@@ -80,7 +81,15 @@ function walkToTimestamp(query: TimestampQuery): Found {
       if (isLast && scanner.baseOffset > expected) positionOf(segment, expected, scanner);
       expected = (scanner.lastOffset + 1) as Offset;
       if (scanner.baseOffset >= query.upTo) return null;
-      if (scanner.maxTimestamp < query.timestamp) continue;
+      if (scanner.maxTimestamp < query.timestamp) {
+        const { nextPosition, position } = scanner;
+        if (segment.file.verified.covers(position, nextPosition)) continue;
+        // A flipped bit in its timestamp would hide its records.
+        passedBytes += intactBatch(segment, scanner).length;
+        if (passedBytes < PASSED_BYTES_MAX) continue;
+        const ahead = PendingRead.onPage(segment.file, nextPosition, PASSED_BYTES_MAX);
+        return ahead.loadOrFail().then(() => findTimestamp({ ...query, from: expected }));
+      }
       const found = findInBatch(readBatch(segment, scanner), query);
       if (found instanceof Promise) {
         // The header's largest timestamp is the producer's word: no record may live up to it.
@@ -161,13 +170,8 @@ interface BatchBytes {
 }
 
 function readBatch(segment: ReadableSegment, scanner: HeaderScanner): BatchBytes {
-  const bytes = scanner.copyBatch();
-  const isIntact = bytes.length === scanner.sizeBytes && (scanner.magic < MAGIC_V2
-    ? isLegacyMessage(bytes, 0, bytes.length)
-    : scans().crc32c(bytes, ATTRIBUTES_AT, bytes.length) === crcOf(bytes, 0));
-  if (!isIntact) throw new DamagedSegment(segment, `at byte ${scanner.position}: the CRC does not match`);
   return {
-    bytes,
+    bytes: intactBatch(segment, scanner),
     attributes: scanner.attributes,
     baseOffset: scanner.baseOffset,
     maxTimestamp: scanner.maxTimestamp,

@@ -1,12 +1,14 @@
 import { RunScan, SCAN_PARTIAL } from "../../../native/scan.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
+import { NO_EPOCH } from "../../core/model/offsets.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { ATTRIBUTES_AT, BATCH_HEADER_BYTES, crcOf } from "../../core/model/record_batch.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { ByteSource } from "../../io/object_store.ts";
 import { scans } from "../../io/scans.ts";
 import { Turn } from "../../io/async/turn.ts";
+import { isStrayEpoch } from "../segment/segment_lookup.ts";
 import type { Boundary } from "../segment/verified_bytes.ts";
 import { LEGACY_BYTES_MAX, headerAt } from "./batch_header.ts";
 import { scanStored } from "./run_scan.ts";
@@ -47,15 +49,15 @@ let sharedScan: RunScan | null = null;
  * BatchVerifier: checks the checksums and offsets of consecutive batches, which it is given in pieces. A corrupt length
  * may claim a gigabyte, so no batch has to come whole.
  *
- * No checksum covers a base offset, and compaction leaves gaps. A batch behind a gap therefore counts only once the
- * next one is in order.
+ * No checksum covers a base offset or a leader epoch. A batch behind a gap, or with a new epoch, therefore counts only
+ * once the next one is in order.
  */
 export class BatchVerifier {
   /** The next piece starts here, and has at least `neededBytes`. */
   position: number;
   neededBytes = BATCH_HEADER_BYTES;
   /** All batches before it are intact. */
-  readonly verified: { position: number; nextOffset: Offset };
+  readonly verified: { position: number; nextOffset: Offset; epoch: number };
   /** Why the batch at `verified` is not. */
   flaw: string | null = null;
   readonly #end: Boundary;
@@ -63,12 +65,14 @@ export class BatchVerifier {
   /** Behind the last batch with a right checksum. */
   #lastEnd: number;
   #least: number;
+  #epoch: number;
   #open: OpenBatch | null = null;
 
   constructor(start: Boundary, end: Boundary, accept: ExpectedBatches["accept"] | null = null) {
     this.position = this.#lastEnd = start.position;
     this.#least = start.nextOffset;
-    this.verified = { position: start.position, nextOffset: start.nextOffset };
+    this.#epoch = start.epoch ?? NO_EPOCH;
+    this.verified = { position: start.position, nextOffset: start.nextOffset, epoch: this.#epoch };
     this.#end = end;
     this.#accept = accept;
   }
@@ -136,14 +140,20 @@ export class BatchVerifier {
   }
 
   #note(batch: VerifiedBatch, end: number): void {
-    const { baseOffset, lastOffset } = batch;
+    const { baseOffset, lastOffset, leaderEpoch } = batch;
+    if (isStrayEpoch(this.verified.epoch, this.#epoch, leaderEpoch)) {
+      this.flaw = "its leader epoch is out of order";
+      return;
+    }
     const isInOrder = baseOffset >= this.#least && lastOffset >= baseOffset;
     if (isInOrder) this.#confirm();
     if (!isInOrder || lastOffset >= this.#end.nextOffset || this.#accept?.(batch) === false) {
       this.flaw = "its offset is out of order";
       return;
     }
-    const isCertain = baseOffset === this.#least || end === this.#end.position;
+    const isContinued = baseOffset === this.#least && (leaderEpoch === this.#epoch || this.#epoch === NO_EPOCH);
+    const isCertain = isContinued || end === this.#end.position;
+    this.#epoch = leaderEpoch;
     this.#least = lastOffset + 1;
     this.#lastEnd = end;
     if (isCertain) this.#confirm();
@@ -152,6 +162,7 @@ export class BatchVerifier {
   #confirm(): void {
     this.verified.position = this.#lastEnd;
     this.verified.nextOffset = this.#least as Offset;
+    this.verified.epoch = this.#epoch;
   }
 
   #failChecksum(): void {

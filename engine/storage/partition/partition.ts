@@ -10,6 +10,7 @@ import type { TransactionEnd } from "../segment/control_record.ts";
 import type { EpochEnd } from "../log/epoch_history.ts";
 import type { Log } from "../log/log.ts";
 import { totalBytes } from "../segment/pieces.ts";
+import { DamagedSegment } from "../segment/segment_lookup.ts";
 import { isOutOfRange } from "../segment/read_plan.ts";
 import { NO_RANGES } from "../read/log_source.ts";
 import type { AbortedProducer, Isolation, RecordsPlan } from "../read/log_source.ts";
@@ -622,7 +623,7 @@ export class Partition {
     } catch (error) {
       if (!(error instanceof KafkaError)) throw error;
       if (error.errorCode !== ErrorCode.CORRUPT_MESSAGE) return this.#refusedPlan(error.errorCode);
-      log.damage.suspect(from);
+      log.damage.suspect(from, error instanceof DamagedSegment);
       return this.#refusedPlan(this.#damageCode(isolation));
     }
   }

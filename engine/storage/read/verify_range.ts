@@ -43,7 +43,7 @@ export async function verifyUpTo(range: FileRange, end: number): Promise<number>
   const goal = Math.min(end, segment.readableBytes);
   let at = unverifiedFrom(range);
   while (at.position < goal && at.position !== file.verified.damagedAt) {
-    const start = { position: at.position, nextOffset: at.nextOffset };
+    const start = { position: at.position, nextOffset: at.nextOffset, epoch: at.epoch };
     const reached = await file.once(`verify ${start.position}`, () => verifyStep(range, start, goal));
     if (reached.position === start.position) return start.position;
     at = file.verified.endFrom(reached.position) ?? reached;
@@ -93,7 +93,7 @@ function verifierFrom({ segment }: FileRange, start: Boundary): BatchVerifier {
 function take({ file }: FileRange, verifier: BatchVerifier, piece: Uint8Array, asked: number): void {
   const from = verifier.verified.position;
   verifier.take(piece, asked);
-  const { nextOffset, position } = verifier.verified;
-  if (position > from) file.verified.add(from, position, nextOffset);
+  const { epoch, nextOffset, position } = verifier.verified;
+  if (position > from) file.verified.add(from, position, nextOffset, epoch);
   if (verifier.isDamaged) file.noteDamage(position, verifier.position + piece.length);
 }

@@ -22,7 +22,7 @@ const INTERVAL_BYTES = 4 * 1024 + batch.BATCH_HEADER_BYTES;
 const READ_BYTES_MIN = 512;
 
 const CHUNK_BYTES_MAX = INTERVAL_BYTES + SMALL_READ_BYTES_MAX;
-const PEEKED = new Uint8Array(8);
+const PEEKED = new Uint8Array(batch.MAGIC_AT);
 
 /** Why a walk over headers ended. */
 export type ScanEnd = "end" | "damaged";
@@ -133,12 +133,14 @@ export class HeaderScanner {
     return true;
   }
 
-  /** The offset field of the next header, or -1 if the file ends before it. The walk stays where it is. */
-  peekOffset(): number {
-    const at = this.#nextPosition - this.#chunkStart;
-    if (this.#nextPosition + PEEKED.length <= this.#chunkEnd) return batch.baseOffsetOf(this.#chunk, at);
-    const count = this.#read(PEEKED, PEEKED.length, this.#nextPosition, PEEKED.length);
-    return count === PEEKED.length ? batch.baseOffsetOf(PEEKED, 0) : -1;
+  /** Whether the next header has the next offset and the same leader epoch. The walk stays where it is. */
+  isContinued(): boolean {
+    const next = this.#nextPosition;
+    const isInChunk = next + PEEKED.length <= this.#chunkEnd;
+    if (!isInChunk && this.#read(PEEKED, PEEKED.length, next, PEEKED.length) < PEEKED.length) return false;
+    const bytes = isInChunk ? this.#chunk : PEEKED;
+    const at = isInChunk ? next - this.#chunkStart : 0;
+    return batch.baseOffsetOf(bytes, at) === this.lastOffset + 1 && batch.leaderEpochOf(bytes, at) === this.leaderEpoch;
   }
 
   /** What is no batch of format 2 may be a message of an earlier one. */

@@ -1,6 +1,10 @@
 import { KafkaError } from "../../core/model/errors.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
+import { NO_EPOCH } from "../../core/model/offsets.ts";
 import type { Offset } from "../../core/model/offsets.ts";
+import { ATTRIBUTES_AT, MAGIC_V2, crcOf } from "../../core/model/record_batch.ts";
+import { isLegacyMessage } from "../../io/codecs/legacy_message.ts";
+import { scans } from "../../io/scans.ts";
 import type { HeaderScanner } from "./header_scanner.ts";
 import type { ReadableSegment } from "./segment.ts";
 
@@ -64,30 +68,65 @@ export function nextInOrder(segment: ReadableSegment, scanner: HeaderScanner): b
   return isThere;
 }
 
-/** For the batch that `positionOf` has found. No checksum covers its offset, so a neighbour has to confirm it. */
+/** For the batch that `positionOf` has found. No checksum covers its offset and epoch, so its neighbours have to. */
 export function confirmOffset(segment: ReadableSegment, scanner: HeaderScanner): void {
   const { file, readableBytes, readableEnd } = segment;
   const { baseOffset, lastOffset, nextPosition, position } = scanner;
   if (file.verified.endFrom(position) !== null) return;
-  if (lastOffset + 1 === (nextPosition < readableBytes ? scanner.peekOffset() : readableEnd)) return;
-  requireTrueGap(segment, baseOffset, position, scanner);
+  if (nextPosition < readableBytes ? scanner.isContinued() : lastOffset + 1 === readableEnd) return;
+  requireInOrder(segment, baseOffset, position, scanner);
   scanner.start(file, position, readableBytes);
   scanner.next();
 }
 
 /**
  * No batch has `offset`, and the next is at `position`. Compaction leaves that; but so does a damaged offset,
- * which no checksum covers, and a reader would skip records. Then the batches around are out of order.
+ * which no checksum covers, and a reader would skip records. Then the batches around are out of order, or the
+ * one before has a wrong checksum.
  */
 function requireTrueGap(segment: ReadableSegment, offset: Offset, position: number, scanner: HeaderScanner) {
+  const before = requireInOrder(segment, offset, position, scanner);
+  if (before < 0 || segment.file.verified.covers(before, position)) return;
+  scanner.start(segment.file, before, position);
+  if (scanner.next()) intactBatch(segment, scanner);
+}
+
+/** The whole batch that `scanner` is on. */
+export function intactBatch(segment: ReadableSegment, scanner: HeaderScanner): Uint8Array {
+  const bytes = scanner.copyBatch();
+  const isIntact = bytes.length === scanner.sizeBytes && (scanner.magic < MAGIC_V2
+    ? isLegacyMessage(bytes, 0, bytes.length)
+    : scans().crc32c(bytes, ATTRIBUTES_AT, bytes.length) === crcOf(bytes, 0));
+  if (!isIntact) throw new DamagedSegment(segment, `at byte ${scanner.position}: the CRC does not match`);
+  return bytes;
+}
+
+/** Walks from the batch before `offset` past the one at `position`. Returns where its predecessor starts, or -1. */
+function requireInOrder(segment: ReadableSegment, offset: Offset, position: number, scanner: HeaderScanner): number {
   const { baseOffset, file, readableBytes, readableEnd } = segment;
   const from = offset > baseOffset ? segment.positionBefore((offset - 1) as Offset) : 0;
   scanner.start(file, from, readableBytes);
+  let before = -1;
+  let epochBefore: number = NO_EPOCH;
+  let epoch: number = NO_EPOCH;
   for (let least: number = baseOffset; scanner.next(); least = scanner.lastOffset + 1) {
-    const { baseOffset: first, lastOffset: last } = scanner;
+    const { baseOffset: first, lastOffset: last, leaderEpoch } = scanner;
     if (first < least || last < first || last >= readableEnd) throw outOfOrder(segment, scanner);
-    if (scanner.position > position || (scanner.position === position && first === least)) return;
+    if (scanner.position > position) {
+      if (!isStrayEpoch(epochBefore, epoch, leaderEpoch)) break;
+      throw new DamagedSegment(segment, `at byte ${position}: its leader epoch is out of order`);
+    }
+    if (scanner.position < position) before = scanner.position;
+    else if (first === least && leaderEpoch === epoch) break;
+    epochBefore = epoch;
+    epoch = leaderEpoch;
   }
+  return before;
+}
+
+/** Epochs only rise, so one batch cannot have another than both its neighbours. Old formats have none. */
+export function isStrayEpoch(before: number, epoch: number, after: number): boolean {
+  return before === after && epoch !== before && before !== NO_EPOCH && epoch !== NO_EPOCH;
 }
 
 function isAtOrBelow(segment: ReadableSegment, offset: Offset, { baseOffset }: HeaderScanner): boolean {

@@ -8,6 +8,8 @@ export interface Boundary {
   readonly position: number;
   /** No later batch has a lower offset. */
   readonly nextOffset: Offset;
+  /** Of the batch before it, if that is known. */
+  readonly epoch?: number | undefined;
 }
 
 /** Whole batches, from `start` to the boundary. */
@@ -15,6 +17,7 @@ export interface Run {
   start: number;
   position: number;
   nextOffset: Offset;
+  epoch: number | undefined;
 }
 
 type WatchedFile = Pick<DiskFile, "mayBeReloaded" | "watchOpens">;
@@ -83,7 +86,8 @@ export class VerifiedBytes {
     if (index < 0 || runs[index]!.position <= position) return null;
     const { start } = runs[index]!;
     while (index + 1 < runs.length && runs[index + 1]!.start === runs[index]!.position) index++;
-    this.#known = { start, position: runs[index]!.position, nextOffset: runs[index]!.nextOffset };
+    const last = runs[index]!;
+    this.#known = { start, position: last.position, nextOffset: last.nextOffset, epoch: last.epoch };
     return this.#known;
   }
 
@@ -92,7 +96,7 @@ export class VerifiedBytes {
     return (this.endFrom(start)?.position ?? start) >= end;
   }
 
-  add(start: number, end: number, nextOffset: Offset): void {
+  add(start: number, end: number, nextOffset: Offset, epoch?: number): void {
     assert(start < end, "no bytes were verified", start, end);
     this.#forgetIfReloaded();
     if (this.#runs.length >= RUNS_MAX) this.#runs = [];
@@ -105,8 +109,9 @@ export class VerifiedBytes {
     if (before !== null && end - before.start <= RUN_BYTES_MAX) {
       before.position = end;
       before.nextOffset = nextOffset;
+      before.epoch = epoch;
     } else {
-      runs.splice(++index, 0, { start: before?.position ?? start, position: end, nextOffset });
+      runs.splice(++index, 0, { start: before?.position ?? start, position: end, nextOffset, epoch });
     }
     while (index + 1 < runs.length && runs[index + 1]!.start < end) {
       if (runs[index + 1]!.position <= end) runs.splice(index + 1, 1);
