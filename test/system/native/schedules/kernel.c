@@ -115,6 +115,7 @@ static i64 shared_call(i64 number, i64 a, i64 b, i64 c, i64 d) {
 
 static i64 raw_call(i64 number, i64 a, i64 b, i64 c, i64 d, i64 e, i64 f) {
   switch (number) {
+  case SYS_CLOCK_GETTIME: return 0; /* time stands still, so no send job gets stale */
   case SYS_MMAP: case SYS_MUNMAP: return kernel_call(number, a, b, c, d, e, f);
   case SYS_EVENTFD: case SYS_EPOLL_CREATE: return open_file();
   case SYS_EPOLL_CTL: return model_epoll_ctl(&files[a], b, c, (struct epoll_event *)d);
