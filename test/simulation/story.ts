@@ -284,9 +284,11 @@ class Story {
     };
     const info: Logger["info"] = (message, fields) => {
       log(message, fields);
-      if (message !== TRUNCATION_MESSAGE) return;
+      const isEmptied = message.startsWith("the replica is copied again: compaction");
+      if (message !== TRUNCATION_MESSAGE && !isEmptied) return;
       const node = this.#cluster.nodes.find((one) => one.name === name)!;
-      node.watch.truncated(fields!.topic as string, fields!.partition as number, fields!.from as number);
+      node.watch.truncated(fields!.topic as string, fields!.partition as number, isEmptied ? 0 : Number(fields!.from));
+      if (isEmptied) return;
       this.#faults.wasCut(node, fields!.topic as string, fields!.partition as number, fields!.from as number);
     };
     const warn: Logger["warn"] = (message, fields) => {
