@@ -56,6 +56,7 @@ static void send_more(struct pair *pair) {
   pair->is_watched = rand() % 2;
   pair->out.job = (double)(i64)&pair->job;
   pair->out.job_kind = rand() % 3;
+  pair->out.blocked_at = rand() % 4 == 0; /* 1: so long ago that the job is stale */
   pair->out.job_sent = 0;
   pair->out.send_state = pair->is_watched ? SEND_WATCHED : SEND_RUNNING;
   command(pair->job_shard = rand() % SHARDS, DO_SEND, &pair->out, end + (range > 0 ? 16 : 0));
@@ -67,6 +68,7 @@ static void on_event(i32 shard, const struct event *event) {
   switch (event->kind) {
   case IS_SLAB_FULL: command(shard, DO_TAKE_SLAB, slabs[event->slab], event->slab); break;
   case IS_SENT: pair->is_running = 0; break;
+  case IS_STALE: if (!pair->is_cancelled) command(pair->job_shard, DO_RESUME, &pair->out, 0); break;
   case IS_FAILED: check(pair->is_cancelled && event->value == -ERR_CANCELED, "a failure"); break;
   case IS_DATA:
     for (at = 0; at < event->value; at++) check(slabs[event->slab][event->at + at] == stream[pair->received++], "a wrong byte");
