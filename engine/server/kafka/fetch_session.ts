@@ -222,6 +222,8 @@ export class FetchSession {
     for (const asked of partitions) {
       const known = ofTopic.get(asked.partition);
       if (known !== undefined) {
+        // A client drops a response that was in flight when the epoch changed.
+        if (asked.currentLeaderEpoch !== known.asked.currentLeaderEpoch) known.toldHighWatermark = -1;
         known.asked = asked;
         this.#wake(known);
         continue;

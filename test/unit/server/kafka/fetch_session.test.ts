@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
 import { FETCH_SESSION_IDLE_MS, FETCH_SESSION_PARTITIONS_MAX } from "../../../../engine/server/net/broker_limits.ts";
-import { FetchSessionCache } from "../../../../engine/server/kafka/fetch_session.ts";
+import { FetchSession, FetchSessionCache } from "../../../../engine/server/kafka/fetch_session.ts";
 import type { FetchContext, FetchSessionRequest } from "../../../../engine/server/kafka/fetch_session.ts";
 import { SILENT_LOGGER } from "../../../../engine/io/logger.ts";
 import { StateMemory, stateLimits } from "../../../../engine/io/state_memory.ts";
@@ -173,4 +173,17 @@ test("the partitions of all sessions follow the memory, and an eviction is count
   expect([cache.open(wide, false).sessionId !== 0, cache.open(wide, false).sessionId]).toEqual([true, 0]);
   expect(cache.open(wide, false, true).sessionId).not.toBe(0);
   expect([cache.size, memory.dropped.fetch_sessions]).toEqual([1, 1]);
+});
+
+test("a partition is told its high watermark again in a new leader epoch, and only then", () => {
+  const session = new FetchSession(1, false, new ManualClock().monotonicMs());
+  const [topic] = ask(1, 1, [partition("t", 0)]).topics;
+  const toldIn = (currentLeaderEpoch: number): number => {
+    session.put({ ...topic!, partitions: [{ ...topic!.partitions[0]!, currentLeaderEpoch }] });
+    const [fetched] = session.partitions;
+    const told = fetched!.toldHighWatermark;
+    fetched!.toldHighWatermark = 41;
+    return told;
+  };
+  expect([5, 5, 6, 6].map(toldIn)).toEqual([-1, 41, -1, 41]);
 });
