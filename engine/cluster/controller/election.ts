@@ -97,7 +97,9 @@ export function elect(
       probe("witnesses elect a leader");
       return { leader: mostComplete(witness!, extendsLog), losesRecords: false, isByWitnesses: true };
     case "last leader":
-      if (logs.isIncomplete && kind !== "unclean") return { leader: NO_LEADER, losesRecords: false };
+      if ((logs.isIncomplete || logs.hasStarting === true) && kind !== "unclean") {
+        return { leader: NO_LEADER, losesRecords: false };
+      }
       // A newer epoch is no proof here: the last leader may have committed records of an older one.
       return { leader: mostComplete(lastLeader!, extendsLog), losesRecords: true };
     case "first alive":

@@ -15,6 +15,8 @@ interface Received {
 
 /** A broker that registers more often in a row, each time within the wait, is in a crash loop. */
 const AWAITED_REGISTRATIONS_MAX = 3;
+/** A start may outlast several sessions, for example while the broker catches up on metadata. */
+const STARTING_WAITS_MAX = 8;
 
 /**
  * LogReports: where the logs of leaderless partitions end, by each broker's last heartbeat. An election that
@@ -27,9 +29,10 @@ export class LogReports {
   readonly #waitMs: number;
   /** Null: a broker that sends no reports. */
   readonly #brokers = new Map<number, ReportPages<Received> | null>();
-  readonly #registrations = new Map<number, { readonly atMs: number; readonly inRow: number }>();
+  /** `heardAtMs`: its first heartbeat, which may come before it knows which partitions to report. */
+  readonly #registrations = new Map<number, { readonly atMs: number; readonly inRow: number; heardAtMs?: number }>();
 
-  /** An election waits at most `waitMs` after the latest new report or registration. */
+  /** An election waits at most `waitMs` after the latest new report, registration or first heartbeat. */
   constructor(sessions: BrokerSessions, waitMs: number) {
     this.#sessions = sessions;
     this.#waitMs = waitMs;
@@ -37,6 +40,8 @@ export class LogReports {
 
   take(brokerId: number, reports: readonly LogReport[] | null, nowMs: MonotonicMs, pageCount = 1): void {
     if (reports === null) return void this.#brokers.set(brokerId, null);
+    const registration = this.#registrations.get(brokerId);
+    if (registration !== undefined) registration.heardAtMs ??= nowMs;
     const pages = this.#brokers.get(brokerId) ?? new ReportPages();
     const received = reports.map((report): [string, Received] => {
       const key = keyOf(report.topicId, report.partitionIndex);
@@ -84,15 +89,22 @@ export class LogReports {
         hasReporter ||= last !== undefined;
         if (received !== undefined) reports.set(id, received.report);
         else isPageDue ||= known?.isPartial === true && partition.replicas.length > 1;
-        const { atMs = -Infinity, inRow = 0 } = this.#registrations.get(id) ?? {};
+        const { atMs = -Infinity, heardAtMs = atMs, inRow = 0 } = this.#registrations.get(id) ?? {};
         if (inRow > AWAITED_REGISTRATIONS_MAX && nowMs - atMs < this.#waitMs) continue;
         isAnyAwaited ||= received === undefined || this.#sessions.isFenced(id) || isFenced?.(id) === true;
-        latestMs = Math.max(latestMs, atMs, last?.sinceMs ?? -Infinity);
+        latestMs = Math.max(latestMs, heardAtMs, last?.sinceMs ?? -Infinity);
       }
       // Only a heartbeat with reports repeats the election.
       const isAwaited = hasReporter && isAnyAwaited && nowMs - latestMs < this.#waitMs;
-      return { reports, isIncomplete: isAwaited || isPageDue };
+      const hasStarting = hasReporter && partition.replicas.some((id) => this.#isStarting(id, nowMs));
+      return { reports, isIncomplete: isAwaited || isPageDue, hasStarting };
     };
+  }
+
+  #isStarting(brokerId: number, nowMs: MonotonicMs): boolean {
+    const { atMs = -Infinity, inRow = 0 } = this.#registrations.get(brokerId) ?? {};
+    const isRecent = nowMs - atMs < STARTING_WAITS_MAX * this.#waitMs;
+    return isRecent && inRow <= AWAITED_REGISTRATIONS_MAX && !this.#brokers.has(brokerId);
   }
 }
 

@@ -22,6 +22,8 @@ export interface ReplicaLogs {
   readonly reports: ReadonlyMap<number, LogReport>;
   /** A running broker has not reported yet, or is about to come into service. */
   readonly isIncomplete: boolean;
+  /** A replica has registered and not reported since. Registering has cost it its place in the ISR or ELR. */
+  readonly hasStarting?: boolean;
 }
 
 /** `isFenced`: as the election sees it. A broker's session is unfenced before the metadata says so. */

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { BrokerSessions } from "../../../../engine/cluster/controller/broker_sessions.ts";
 import { ClusterView } from "../../../../engine/cluster/controller/cluster_view.ts";
+import { elect } from "../../../../engine/cluster/controller/election.ts";
 import { LogReports } from "../../../../engine/cluster/controller/log_reports.ts";
 import type { BrokerImage, MetadataImage } from "../../../../engine/cluster/metadata/image.ts";
 import type { BrokerConfig } from "../../../../engine/core/config/broker_config.ts";
@@ -87,4 +88,31 @@ test("an election waits for new reports when the leader epoch has skipped ahead,
     [false, 0],
     [false, 2],
   ]);
+});
+
+test("the last leader waits for a replica that has registered and is slow to start, but not for ever", () => {
+  const sessions = new BrokerSessions(WAIT_MS);
+  const reports = new LogReports(sessions, WAIT_MS);
+  sessions.begin(2, 7, true, 0 as MonotonicMs);
+  reports.registered(2, 0 as MonotonicMs);
+  const candidates = { replicas: [1, 2], isr: [], eligible: [], lastLeader: 1, leader: -1 };
+  const leaders = ([2 * WAIT_MS, 7 * WAIT_MS, 8 * WAIT_MS] as MonotonicMs[]).map((nowMs) => {
+    sessions.begin(1, 7, false, nowMs);
+    reports.take(1, [{ topicId, partitionIndex: 0, leaderEpoch: 4, epochs: [] } as unknown as LogReport], nowMs);
+    return elect(candidates, "online", (id) => id === 1, reports.at(image, nowMs)(topicId, 0)).leader;
+  });
+  expect(leaders).toEqual([-1, -1, 1]);
+});
+
+test("after a slow start, the wait for a broker's report begins with its first heartbeat", () => {
+  const sessions = new BrokerSessions(WAIT_MS);
+  const reports = new LogReports(sessions, WAIT_MS);
+  reports.registered(2, 0 as MonotonicMs);
+  const waiting = ([5 * WAIT_MS, 6 * WAIT_MS] as MonotonicMs[]).map((nowMs) => {
+    for (const id of [1, 2]) sessions.begin(id, 7, false, nowMs);
+    reports.take(1, [{ topicId, partitionIndex: 0, leaderEpoch: 4 } as LogReport], 0 as MonotonicMs);
+    reports.take(2, [], nowMs);
+    return reports.at(image, nowMs)(topicId, 0).isIncomplete;
+  });
+  expect(waiting).toEqual([true, false]);
 });
