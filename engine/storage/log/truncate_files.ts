@@ -123,5 +123,5 @@ export function indexedPosition(disk: Disk, dir: string, baseOffset: Offset, off
   if (entries === null) return 0;
   const count = Math.floor(entries.length / OFFSET_ENTRY_BYTES);
   const entry = findOffsetEntry(entries, count, baseOffset, (offset - 1) as Offset);
-  return entry < 0 ? 0 : entryPosition(entries, entry);
+  return entry < 0 ? 0 : Math.max(0, entryPosition(entries, entry));
 }
