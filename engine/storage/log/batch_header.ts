@@ -1,8 +1,7 @@
-import { isLegacyMessage, legacyBytesOf, legacyTimestampOf, looksLegacy } from "../../io/codecs/legacy_message.ts";
+import { legacyBytesOf, legacyTimestampOf, looksLegacy } from "../../io/codecs/legacy_message.ts";
 import { NO_EPOCH } from "../../core/model/offsets.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../../core/model/offsets.ts";
 import * as batch from "../../core/model/record_batch.ts";
-import type { Scans } from "../../io/scans.ts";
 import type { EpochLine } from "./epoch_checkpoint.ts";
 
 /** A message of format 0 or 1 is verified in one piece. No producer could send a larger one. */
@@ -41,13 +40,6 @@ function legacyHeaderAt(bytes: Uint8Array, at: number): BatchHeader | null {
   const offset = batch.baseOffsetOf(bytes, at);
   const maxTimestamp = legacyTimestampOf(bytes, at);
   return { baseOffset: offset, lastOffset: offset, epoch: NO_EPOCH, maxTimestamp, sizeBytes, isLegacy: true };
-}
-
-/** `bytes` hold the whole batch from `at` on. */
-export function hasValidChecksum(native: Scans, bytes: Uint8Array, at: number, header: BatchHeader): boolean {
-  const end = at + header.sizeBytes;
-  if (header.isLegacy) return isLegacyMessage(bytes, at, end);
-  return native.crc32c(bytes, at + batch.ATTRIBUTES_AT, end) === batch.crcOf(bytes, at);
 }
 
 /** No checksum covers a batch's leader epoch, but the log's epoch history says what it must be. */

@@ -4,7 +4,8 @@ import { batchBytesOf, crcOf } from "../../core/model/record_batch.ts";
 import type { FileReader } from "../../io/disk.ts";
 import { scans } from "../../io/scans.ts";
 import { SEGMENT_OFFSET_SPAN_MAX } from "../segment/active_segment.ts";
-import { hasValidChecksum, headerAt } from "./batch_header.ts";
+import { headerAt } from "./batch_header.ts";
+import { hasValidChecksum } from "../segment/batch_checksum.ts";
 import type { BatchHeader } from "./batch_header.ts";
 import { isZeros } from "../../core/base/zeros.ts";
 

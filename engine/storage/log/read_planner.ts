@@ -60,7 +60,7 @@ function findRanges(
     if (request.opener !== undefined) segment.requireOpen?.(request.opener);
     let start = 0;
     /** The offset after a range that is exactly one batch. */
-    let afterOne = -1;
+    let afterOne: number | null = null;
     if (byteCount === 0) {
       start = positionOf(segment, from, scanner, request.maxBytes);
       if (start < 0) continue;
@@ -85,8 +85,8 @@ function findRanges(
     const baseOffset = byteCount === 0 ? startOffset : segment.baseOffset;
     ranges.push({ segment, file: segment.file, position: start, baseOffset, length, loaded });
     const isCut = start + length < end;
-    const beyond = isCut && afterOne < 0 ? segment.offsetBeyond(start + length) : segment.readableEnd;
-    endOffset = Math.min(upTo, isCut && afterOne >= 0 ? afterOne : beyond) as Offset;
+    const beyond = isCut ? (afterOne ?? segment.offsetBeyond(start + length)) : segment.readableEnd;
+    endOffset = Math.min(upTo, beyond) as Offset;
     if (!isCut) scanner.bookmarks.put(segment, endOffset, end);
     byteCount += length;
     left -= length;

@@ -2,7 +2,8 @@ import { assert } from "../../core/base/assert.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import type { Scans } from "../../io/scans.ts";
 import type { Log } from "../log/log.ts";
-import { agreesWithEpochs, hasValidChecksum, headerAt } from "../log/batch_header.ts";
+import { agreesWithEpochs, headerAt } from "../log/batch_header.ts";
+import { hasValidChecksum } from "../segment/batch_checksum.ts";
 import type { BatchHeader } from "../log/batch_header.ts";
 
 /** Committed batches from the one that holds an offset on. "damaged": that replica knows its copy is bad. */

@@ -2,9 +2,9 @@ import { KafkaError } from "../../core/model/errors.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { NO_EPOCH } from "../../core/model/offsets.ts";
 import type { Offset } from "../../core/model/offsets.ts";
-import { ATTRIBUTES_AT, MAGIC_V2, crcOf } from "../../core/model/record_batch.ts";
-import { isLegacyMessage } from "../../io/codecs/legacy_message.ts";
+import { MAGIC_V2 } from "../../core/model/record_batch.ts";
 import { scans } from "../../io/scans.ts";
+import { hasValidChecksum } from "./batch_checksum.ts";
 import type { HeaderScanner } from "./header_scanner.ts";
 import type { ReadableSegment } from "./segment.ts";
 
@@ -94,9 +94,8 @@ function requireTrueGap(segment: ReadableSegment, offset: Offset, position: numb
 /** The whole batch that `scanner` is on. */
 export function intactBatch(segment: ReadableSegment, scanner: HeaderScanner): Uint8Array {
   const bytes = scanner.copyBatch();
-  const isIntact = bytes.length === scanner.sizeBytes && (scanner.magic < MAGIC_V2
-    ? isLegacyMessage(bytes, 0, bytes.length)
-    : scans().crc32c(bytes, ATTRIBUTES_AT, bytes.length) === crcOf(bytes, 0));
+  const header = { isLegacy: scanner.magic < MAGIC_V2, sizeBytes: scanner.sizeBytes };
+  const isIntact = bytes.length === header.sizeBytes && hasValidChecksum(scans(), bytes, 0, header);
   if (!isIntact) throw new DamagedSegment(segment, `at byte ${scanner.position}: the CRC does not match`);
   return bytes;
 }
