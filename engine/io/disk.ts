@@ -228,6 +228,8 @@ export interface DiskFile extends FileReader {
   mayBeReloaded(): boolean;
   /** Tries to have the system report who opens the file. Watches are scarce. */
   watchOpens(): void;
+  /** If not, a false `mayBeReloaded` is no evidence. */
+  readonly isWatched: boolean;
   /** Makes the empty file. "refuse": EEXIST when it is there; "keep": then nothing is done. */
   create(ifThere?: "refuse" | "keep"): void;
   createSoon(ifThere?: "refuse" | "keep"): Soon<void>;

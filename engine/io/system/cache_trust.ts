@@ -32,6 +32,10 @@ export class CacheTrust {
     this.#sinceMs = nowMs;
   }
 
+  get isWatched(): boolean {
+    return this.#watch !== null;
+  }
+
   /** True when its watch has ended, and once for each period that ends without one. */
   hasLapsed(nowMs: number): boolean {
     const isOver = nowMs - this.#sinceMs >= this.#periodMs;

@@ -447,6 +447,10 @@ export class NodeDiskFile implements DiskFile {
     return (this.#trust ??= new CacheTrust(this.#context.native, nowMs)).hasLapsed(nowMs);
   }
 
+  get isWatched(): boolean {
+    return this.#trust?.isWatched === true;
+  }
+
   watchOpens(): void {
     // A user has few inotify descriptors, and only a broker relies on verified bytes.
     if (this.#context.pace.mayBlock) return;

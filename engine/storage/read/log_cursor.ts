@@ -18,7 +18,7 @@ import type { FileRange } from "../segment/read_plan.ts";
 import { copyRanges } from "./copy_ranges.ts";
 import { NO_RANGES } from "./log_source.ts";
 import type { Isolation, LogSource, RecordsPlan } from "./log_source.ts";
-import { unverifiedFrom, verifyAhead, verifyCached, verifyUpTo } from "./verify_range.ts";
+import { unverifiedFrom, verifyAgain, verifyAhead, verifyCached, verifyUpTo } from "./verify_range.ts";
 
 /** Whether the reader is refused on a follower. */
 export type Role = "leader" | "replica";
@@ -104,6 +104,7 @@ export class LogCursor<Plan extends RecordsPlan = RecordsPlan> {
       const range = ranges[index]!;
       const end = range.position + range.length;
       range.file.verified.advanceTo(nowMs);
+      if (!range.file.verified.isWatched) verifyAgain(range);
       let verifiedEnd = unverifiedFrom(range).position;
       if (verifiedEnd < end) verifiedEnd = verifyCached(range);
       verifyAhead(range, verifiedEnd);

@@ -30,11 +30,36 @@ export function verifyCached(range: FileRange): number {
   const start = unverifiedFrom(range);
   const wanted = range.position + range.length - start.position;
   if (wanted > INLINE_BYTES_MAX || range.file.verified.damagedAt === start.position) return start.position;
-  const buffer = (inlineBuffer ??= new Uint8Array(INLINE_BYTES_MAX + INLINE_SLACK_BYTES));
   const length = Math.min(wanted + INLINE_SLACK_BYTES, range.segment.readableBytes - start.position);
-  const isCached = range.file.readCached(buffer, 0, length, start.position) === length;
-  if (isCached) take(range, verifierFrom(range, start), buffer.subarray(0, length), length);
+  const bytes = cachedBytes(range, start.position, length);
+  if (bytes !== null) take(range, verifierFrom(range, start), bytes, length);
   return unverifiedFrom(range).position;
+}
+
+/** Checks the verified part of a range once more, on the event loop, and forgets it unless it is cached and intact. */
+export function verifyAgain(range: FileRange): void {
+  const { baseOffset, file, length, loaded, position } = range;
+  const end = unverifiedFrom(range);
+  const goal = Math.min(position + length, end.position);
+  if (file.storedLength(position, goal - position) === 0) return;
+  const verifier = new BatchVerifier({ position, nextOffset: baseOffset }, end);
+  const first = loaded?.take()?.subarray(0, goal - position);
+  if (first !== undefined) verifier.take(first, first.length);
+  while (verifier.verified.position < goal && !verifier.isDamaged) {
+    const wanted = Math.min(Math.max(goal, verifier.openEnd) - verifier.position, INLINE_BYTES_MAX);
+    const count = Math.max(Math.max(wanted, 0) + INLINE_SLACK_BYTES, verifier.neededBytes);
+    const bytes = cachedBytes(range, verifier.position, Math.min(count, end.position - verifier.position));
+    if (bytes === null) break;
+    verifier.take(bytes, bytes.length);
+  }
+  if (verifier.verified.position < goal) file.verified.forget(verifier.verified.position, goal);
+}
+
+/** Valid until the next call. */
+function cachedBytes({ file }: FileRange, position: number, length: number): Uint8Array | null {
+  inlineBuffer ??= new Uint8Array(INLINE_BYTES_MAX + INLINE_SLACK_BYTES);
+  const buffer = length > inlineBuffer.length ? new Uint8Array(length) : inlineBuffer.subarray(0, length);
+  return length > 0 && file.readCached(buffer, 0, length, position) === length ? buffer : null;
 }
 
 /** Verifies up to `end` or the first bad batch, off the loop. Resolves to where it got, or rejects with DiskFault. */

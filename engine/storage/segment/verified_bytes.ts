@@ -20,7 +20,7 @@ export interface Run {
   epoch: number | undefined;
 }
 
-type WatchedFile = Pick<DiskFile, "mayBeReloaded" | "watchOpens">;
+type WatchedFile = Pick<DiskFile, "mayBeReloaded" | "watchOpens" | "isWatched">;
 
 /** A smaller file gets no watch, because verifying it again costs little. */
 const WATCHED_BYTES_MIN = 256 * 1024;
@@ -50,6 +50,11 @@ export class VerifiedBytes {
 
   constructor(file: WatchedFile) {
     this.#file = file;
+  }
+
+  /** If not, another process may have reloaded verified bytes unnoticed. */
+  get isWatched(): boolean {
+    return this.#file.isWatched;
   }
 
   /** Where the last verification has met a bad batch, or -1. */

@@ -223,6 +223,10 @@ export class SimulatedFile implements DiskFile {
 
   watchOpens(): void {}
 
+  get isWatched(): boolean {
+    return true;
+  }
+
   isResident(): boolean {
     this.#checkOpen("read");
     return !this.#inode().isCold;

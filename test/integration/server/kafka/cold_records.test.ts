@@ -151,7 +151,6 @@ describe.skipIf(!native.capabilities.threads).each([30, 20_000, 300_000])("recor
     await fill(valueBytes);
     await evict(true);
     readFileSync(path());
-    using _ = later(2_000);
     expect(await consume(0)).toEqual(STOPPED);
   });
 
@@ -161,7 +160,6 @@ describe.skipIf(!native.capabilities.threads).each([30, 20_000, 300_000])("recor
     await fill(valueBytes, COUNT, 1);
     await evictBy(fd, true);
     readSync(fd, new Uint8Array(fstatSync(fd).size), { position: 0 });
-    using _ = later(2_000);
     expect(await consume(0)).toEqual(STOPPED);
     closeSync(fd);
   });
@@ -232,6 +230,7 @@ describe.skipIf(!native.capabilities.threads)("40 MB", () => {
     await fill(100_000, 400);
     expect(partition().log.readableSegments.length).toBe(3);
     using reads = spyOn(TailedFile.prototype, "readLater");
+    using inline = spyOn(TailedFile.prototype, "readCached");
     expect((await consume(0, 400)).values).toEqual(labels(0, 400));
     clock.leap(3_600_000);
     using _ = later(3_600_000);
@@ -239,6 +238,7 @@ describe.skipIf(!native.capabilities.threads)("40 MB", () => {
     client = await running.connect();
     expect((await consume(0, 400)).values).toEqual(labels(0, 400));
     expect(reads).not.toHaveBeenCalled();
+    expect(inline.mock.calls.reduce((sum, [, , length]) => sum + length, 0)).toBeLessThan(4_000_000);
   });
 
   test("on the disk are verified once for two consumers, and ahead of the first", async () => {

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import type { Offset } from "../../../../engine/core/model/offsets.ts";
 import { DAMAGED_FOR_MS, VerifiedBytes } from "../../../../engine/storage/segment/verified_bytes.ts";
 
-const UNSHARED = { mayBeReloaded: () => false, watchOpens() {} };
+const UNSHARED = { mayBeReloaded: () => false, watchOpens() {}, isWatched: true };
 const SPANS = [0, 1, 2, 3].flatMap((start) => [1, 2, 3, 4].filter((end) => end > start).map((end) => [start, end]));
 
 test.each([1, 2 ** 26])("every order of three additions of %d-byte batches covers exactly what was added", (size) => {
