@@ -1,9 +1,11 @@
 import { assert } from "../../core/base/assert.ts";
+import { NO_EPOCH } from "../../core/model/offsets.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import type { EpochLine } from "../log/epoch_checkpoint.ts";
 import { agreesWithEpochs } from "../log/batch_header.ts";
 import type { BatchHeader } from "../log/batch_header.ts";
 import type { DamagedRange } from "../log/damage.ts";
+import { isStrayEpoch } from "../segment/segment_lookup.ts";
 
 type OpenRange = Omit<DamagedRange, "endPosition" | "to">;
 
@@ -13,6 +15,7 @@ interface Accepted {
   readonly position: number;
   /** Where the batch before it ended. */
   readonly expected: Offset;
+  readonly epochBefore: number;
   readonly agreesWithEpochs: boolean;
   /** It disagrees with the epoch history, and the batch before it does not. */
   readonly isEpochSuspect: boolean;
@@ -27,7 +30,8 @@ const OUT_OF_ORDER = "an offset is out of order";
  *  - Offsets must ascend within the segment's span. Gaps are legal, because compaction makes them; so an
  *    offset that became too high shows only at the next batch.
  *  - A leader epoch is damaged if the batch alone disagrees with the epoch history. If its neighbours
- *    disagree too, the history is wrong, and no copy of the batches would help.
+ *    disagree too, the history is wrong, and no copy of the batches would help. Whatever the history
+ *    says, an epoch that stops a reader is damaged too.
  */
 export class DamageTracker {
   readonly #endOffset: Offset;
@@ -56,8 +60,13 @@ export class DamageTracker {
     const agrees = agreesWithEpochs(this.#epochs, head);
     if (agrees) this.#blameEpoch();
     const isEpochSuspect = !agrees && this.#last?.agreesWithEpochs !== false;
+    const last = this.#last;
+    if (last !== null && isStrayEpoch(last.epochBefore, last.head.epoch, head.epoch)) {
+      this.#reject("a leader epoch is out of order");
+    }
     this.#close(position, head.baseOffset);
-    this.#last = { head, position, expected: this.#next, agreesWithEpochs: agrees, isEpochSuspect };
+    const epochBefore = this.#last?.head.epoch ?? NO_EPOCH;
+    this.#last = { head, position, expected: this.#next, epochBefore, agreesWithEpochs: agrees, isEpochSuspect };
     this.#next = (head.lastOffset + 1) as Offset;
   }
 

@@ -78,6 +78,15 @@ test("gaps between offsets, and an epoch history that is wrong as a whole, are n
   );
 });
 
+test.each([[[]], [[{ epoch: 9 as LeaderEpoch, startOffset: 0 as Offset }]]])(
+  "an epoch that stops readers is found although the history is %j",
+  async (epochs) => {
+    const segment = segmentOf(small());
+    stampBatch(segment.bytes, segment.starts[4]!, (BASE + 4) as Offset, 7 as LeaderEpoch);
+    expect(await scan(segment, undefined, epochs)).toMatchObject([rangeOf(segment, 4)]);
+  },
+);
+
 test("lost writes, batches larger than a read, and a file that ends early", async () => {
   const sizes = [5_000, 3 * SCAN_CHUNK_BYTES, 5_000, 5_000, 2 * SCAN_CHUNK_BYTES, 5_000, 5_000, 5_000];
   const segment = segmentOf(sizes.map((size) => batchOfSize(size)));
