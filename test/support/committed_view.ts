@@ -7,6 +7,7 @@ import { readRecords } from "../../engine/core/model/records.ts";
 import type { Partition } from "../../engine/storage/partition/partition.ts";
 import { copyBlocking } from "../../engine/storage/read/copy_ranges.ts";
 import { isOutOfRange } from "../../engine/storage/segment/read_plan.ts";
+import { planNow } from "./plan_now.ts";
 
 const utf8 = new TextDecoder();
 
@@ -21,7 +22,7 @@ export function committedRecords(partition: Partition, from = 0, maxBytes = 1 <<
   const seen: SeenRecord[] = [];
   let next = Math.max(from, partition.log.logStartOffset);
   while (next < partition.lastStableOffset) {
-    const plan = log.planBlockingRead(next as Offset, partition.lastStableOffset, maxBytes, true);
+    const plan = planNow(log, next as Offset, partition.lastStableOffset, maxBytes, true);
     if (isOutOfRange(plan)) throw new Error(`read at ${next}: out of range`);
     const bytes = copyBlocking(plan);
     const aborted = new AbortedProducers(log.abortedTransactions(plan.startOffset, plan.endOffset));

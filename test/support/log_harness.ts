@@ -31,6 +31,7 @@ import { encodeRecords, readRecords, sealBatch } from "../../engine/core/model/r
 import type { RecordInput } from "../../engine/core/model/records.ts";
 import type { Uuid } from "../../engine/core/base/uuid.ts";
 import { ManualClock } from "./manual_clock.ts";
+import { planNow } from "./plan_now.ts";
 
 export const NOW = 1_700_000_000_000 as TimestampMs;
 export const TOPIC_ID = "Xb8rnzIaWXG2u4SZHGPRDw" as Uuid;
@@ -230,7 +231,7 @@ export async function microtasks(): Promise<void> {
 
 /** The stored bytes of [from, upTo). */
 export function readBytes(log: Log, from: number, upTo: number, maxBytes = 1e9): Uint8Array {
-  const plan = log.planBlockingRead(from as Offset, upTo as Offset, maxBytes, true);
+  const plan = planNow(log, from as Offset, upTo as Offset, maxBytes, true);
   if (isOutOfRange(plan)) throw new Error(`${from} is out of range`);
   const bytes = new Uint8Array(plan.byteCount);
   let at = 0;

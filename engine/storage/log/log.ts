@@ -422,19 +422,14 @@ export class Log {
    */
   planRead(from: Offset, upTo: Offset, maxBytes: number, minOneBatch: boolean): ReadPlan | OutOfRange | PendingRead {
     try {
-      return this.#plan(from, upTo, maxBytes, minOneBatch, false);
+      return this.#plan(from, upTo, maxBytes, minOneBatch);
     } catch (error) {
       if (error instanceof PendingRead) return error;
       throw error;
     }
   }
 
-  /** The same for a caller that cannot go on without the bytes, and holds up the event loop for them. */
-  planBlockingRead(from: Offset, upTo: Offset, maxBytes: number, minOneBatch: boolean): ReadPlan | OutOfRange {
-    return this.#plan(from, upTo, maxBytes, minOneBatch, true);
-  }
-
-  #plan(from: Offset, upTo: Offset, maxBytes: number, minOneBatch: boolean, mayWait: boolean): ReadPlan | OutOfRange {
+  #plan(from: Offset, upTo: Offset, maxBytes: number, minOneBatch: boolean): ReadPlan | OutOfRange {
     if (from < this.localStartOffset || from > this.logEndOffset) return OUT_OF_RANGE;
     const bound = Math.min(upTo, this.#core.writtenOffset) as Offset;
     // A read of nothing, as for a follower that diverges, must not fail on missing or damaged records.
@@ -448,8 +443,8 @@ export class Log {
       maxBytes,
       minOneBatch,
       known: this.progress.committedPosition,
-      mayWait,
-      opener: mayWait || !this.#environment.disk.hasThreads ? undefined : this.#environment.disk,
+      mayWait: false,
+      opener: this.#environment.disk.hasThreads ? this.#environment.disk : undefined,
     });
   }
 

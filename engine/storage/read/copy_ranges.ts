@@ -39,7 +39,7 @@ async function copyCold(ranges: readonly FileRange[], target: Uint8Array, cached
   return target;
 }
 
-/** Waits for the disk on the caller's time, like `planBlockingRead`. */
+/** Waits for the disk on the caller's time. */
 export function copyBlocking(plan: { readonly ranges: readonly FileRange[]; readonly byteCount: number }): Uint8Array {
   const bytes = new Uint8Array(plan.byteCount);
   let done = 0;

@@ -25,6 +25,7 @@ import {
 } from "../../support/log_harness.ts";
 import type { OpenedLog } from "../../support/log_harness.ts";
 import * as batch from "../../../engine/core/model/record_batch.ts";
+import { planNow } from "../../support/plan_now.ts";
 
 interface Model {
   /** Every batch sent, as stored, in order. */
@@ -124,7 +125,7 @@ async function verify(opened: OpenedLog, model: Model, enoughOffsets: number): P
   });
   expect(stored.at(-1)?.lastOffset ?? log.logStartOffset - 1).toBe(log.logEndOffset - 1);
   for (const each of stored) {
-    const plan = log.planBlockingRead(each.baseOffset as never, log.stableOffset, 1, true);
+    const plan = planNow(log, each.baseOffset as never, log.stableOffset, 1, true);
     expect("startOffset" in plan && plan.startOffset).toBe(each.baseOffset as never);
   }
   const markers = stored.filter(({ bytes }) => (batch.attributesOf(bytes, 0) & batch.CONTROL_BIT) !== 0);

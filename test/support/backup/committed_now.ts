@@ -5,13 +5,14 @@ import { nextOffsetOf } from "../../../engine/core/model/record_batch.ts";
 import type { Partition } from "../../../engine/storage/partition/partition.ts";
 import { copyBlocking } from "../../../engine/storage/read/copy_ranges.ts";
 import { isOutOfRange } from "../../../engine/storage/segment/read_plan.ts";
+import { planNow } from "../plan_now.ts";
 
 const text = (field: Uint8Array | null) => (field === null ? null : Buffer.from(field).toString());
 
 /** What a read_committed consumer would get, in one turn, so that no writer or cleaner comes in between. */
 export function* committedNow({ index, lastStableOffset, log }: Partition, codecs: Codecs) {
   for (let next = log.logStartOffset; ;) {
-    const plan = log.planBlockingRead(next, lastStableOffset, 1 << 20, true);
+    const plan = planNow(log, next, lastStableOffset, 1 << 20, true);
     if (isOutOfRange(plan)) throw new Error(`offset ${next} is out of range`);
     if (plan.byteCount === 0) return;
     const bytes = copyBlocking(plan);

@@ -21,6 +21,7 @@ import {
   verifyAfterEach,
 } from "../../../support/log_harness.ts";
 import type { OpenedLog } from "../../../support/log_harness.ts";
+import { planNow } from "../../../support/plan_now.ts";
 
 verifyAfterEach();
 
@@ -189,7 +190,7 @@ describe("retention acts", () => {
       batchOfSize(600),
       batchOfSize(600),
     ]);
-    const plan = opened.log.planBlockingRead(0 as Offset, 1 as Offset, 1000, true);
+    const plan = planNow(opened.log, 0 as Offset, 1 as Offset, 1000, true);
     expect(await enforce(opened)).toBe(1);
     const names = opened.disk.list(LOG_DIR);
     expect(names.filter((name) => name.endsWith(".deleted"))).toEqual([
@@ -197,7 +198,7 @@ describe("retention acts", () => {
       "00000000000000000000.log.deleted",
       "00000000000000000000.timeindex.deleted",
     ]);
-    expect(opened.log.planBlockingRead(0 as Offset, 1 as Offset, 1000, true)).toEqual({ outOfRange: true });
+    expect(planNow(opened.log, 0 as Offset, 1 as Offset, 1000, true)).toEqual({ outOfRange: true });
     const [range] = (plan as { ranges: readonly { file: { read: Function }; position: number; length: number }[] }).ranges;
     expect(range!.file.read(new Uint8Array(600), 0, range!.length, range!.position)).toBe(range!.length);
     opened.clock.advance(4999);
@@ -322,7 +323,7 @@ describe("DeleteRecords", () => {
     expect(opened.log.deleteRecordsBefore(1 as Offset)).toBe(2 as never);
     expect(opened.log.recoveryPoint).toBe(0 as never); // it is evidence of an fsync, and there was none
     expect(opened.log.epochs.entries).toEqual([{ epoch: 2, startOffset: 2 }] as never);
-    expect(opened.log.planBlockingRead(1 as Offset, 3 as Offset, 10, true)).toEqual({ outOfRange: true });
+    expect(planNow(opened.log, 1 as Offset, 3 as Offset, 10, true)).toEqual({ outOfRange: true });
     expect(bases(opened)).toEqual([0, 1, 2]);
     expect(await opened.log.retention.enforce(NOW, 3 as Offset)).toBe(2);
     expect(bases(opened)).toEqual([2]);
@@ -334,7 +335,7 @@ describe("DeleteRecords", () => {
   test("up to the end: the log is empty, the offsets go on", async () => {
     const opened = filled({}, [at(NOW), at(NOW)]);
     opened.log.deleteRecordsBefore(2 as Offset);
-    expect(opened.log.planBlockingRead(2 as Offset, 2 as Offset, 10, true)).toMatchObject({ byteCount: 0 });
+    expect(planNow(opened.log, 2 as Offset, 2 as Offset, 10, true)).toMatchObject({ byteCount: 0 });
     await opened.log.close();
     const { log } = openLog({ disk: opened.disk.kill(), config: os, logStartOffset: 2 });
     expect([log.logStartOffset, log.logEndOffset]).toEqual([2, 2] as never);

@@ -17,6 +17,7 @@ import { DATA, RecordingLogger, formattedDisk, openDirectory, topicIdOf } from "
 import type { OpenedDirectory } from "../../../support/directory_harness.ts";
 import { append, appended, codecs, makeBatch, microtasks } from "../../../support/log_harness.ts";
 import { ManualClock } from "../../../support/manual_clock.ts";
+import { planNow } from "../../../support/plan_now.ts";
 
 const COMPACTED: Partial<LogConfig> = {
   cleanupPolicy: ["compact"],
@@ -373,7 +374,7 @@ describe("readers", () => {
     const { clock, directory, log } = opened;
     const compacted = log("c", 0, COMPACTED);
     await fill(clock, compacted);
-    const plan = compacted.planBlockingRead(5 as never, compacted.stableOffset, 1e6, true);
+    const plan = planNow(compacted, 5 as never, compacted.stableOffset, 1e6, true);
     if (isOutOfRange(plan)) throw new Error("out of range");
     const read = () => plan.ranges.map(({ file, length, position }) => {
       const bytes = new Uint8Array(length);

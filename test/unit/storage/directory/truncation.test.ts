@@ -20,6 +20,7 @@ import {
   marker,
   readBatches,
 } from "../../../support/log_harness.ts";
+import { planNow } from "../../../support/plan_now.ts";
 
 const SMALL: Partial<LogConfig> = { segmentBytes: 3000, indexIntervalBytes: 400, segmentIndexBytes: 4096 };
 
@@ -119,7 +120,7 @@ describe("a log that is cut", () => {
     const opened = openDirectory({ disk: formattedDisk() });
     const old = opened.log("t", 0, SMALL);
     await fill(opened, old, 0, 2);
-    const plan = old.planBlockingRead(4 as Offset, old.logEndOffset, 1_000, true);
+    const plan = planNow(old, 4 as Offset, old.logEndOffset, 1_000, true);
     if (isOutOfRange(plan)) throw new Error("nothing to read");
     await fill(opened, await opened.directory.truncation.truncateLog(old, 4 as Offset), 1, 2);
     const { file, length, position } = plan.ranges[0]!;

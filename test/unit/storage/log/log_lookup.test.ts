@@ -19,6 +19,7 @@ import {
   readBytes,
 } from "../../../support/log_harness.ts";
 import type { OpenedLog } from "../../../support/log_harness.ts";
+import { planNow } from "../../../support/plan_now.ts";
 
 const os = { flushMode: "os" as const };
 const offset = (value: number) => value as Offset;
@@ -43,7 +44,7 @@ describe("by offset", () => {
       for (const upTo of [from, from + 1, from + 2, from + 7, 89, 90]) {
         if (upTo > 90 || upTo < from) continue;
         const expected = all.filter((each) => each.lastOffset >= from && each.lastOffset < upTo);
-        const plan = log.planBlockingRead(offset(from), offset(upTo), 1e6, false);
+        const plan = planNow(log, offset(from), offset(upTo), 1e6, false);
         if (isOutOfRange(plan)) throw new Error("out of range");
         expect(Buffer.compare(readBytes(log, from, upTo), Buffer.concat(expected.map((each) => each.bytes)))).toBe(0);
         expect<number>(plan.startOffset).toBe(expected[0]?.baseOffset ?? from);
@@ -65,7 +66,7 @@ describe("by offset", () => {
     for (const { baseOffset, lastOffset, bytes } of readBatches(log)) {
       for (const from of [baseOffset, baseOffset + 1, lastOffset]) {
         for (const maxBytes of [1, 16_000, 100_000]) {
-          const plan = log.planBlockingRead(offset(from), log.stableOffset, maxBytes, true);
+          const plan = planNow(log, offset(from), log.stableOffset, maxBytes, true);
           expect(plan).toMatchObject({ startOffset: baseOffset });
           expect(Buffer.compare(readBytes(log, from, lastOffset + 1), bytes)).toBe(0);
         }
@@ -76,11 +77,11 @@ describe("by offset", () => {
   test("one read finds a large batch and brings it along", () => {
     const { log } = mixed(Array.from({ length: 10 }, () => 15_000));
     const taken = (from: number) => {
-      const plan = log.planBlockingRead(offset(from), log.stableOffset, 15_500, true);
+      const plan = planNow(log, offset(from), log.stableOffset, 15_500, true);
       if (isOutOfRange(plan)) throw new Error("out of range");
       return plan.ranges[0]!;
     };
-    const read = spyOn(taken(0).file, "read");
+    const read = spyOn(taken(0).file, "readCached");
     for (let from = 6; from < 30; from++) {
       const { loaded, length } = taken(from);
       expect(loaded?.take()?.length).toBe(length);
@@ -91,11 +92,11 @@ describe("by offset", () => {
   test("who goes on where a read ended reads nothing that lies before", () => {
     const { log, clock } = mixed([10, 10, 10, 10, 10]);
     const taken = (from: number, maxBytes: number) => {
-      const plan = log.planBlockingRead(offset(from), log.stableOffset, maxBytes, true);
+      const plan = planNow(log, offset(from), log.stableOffset, maxBytes, true);
       if (isOutOfRange(plan)) throw new Error("out of range");
       return plan.ranges[0]!;
     };
-    const read = spyOn(taken(0, 1).file, "read");
+    const read = spyOn(taken(0, 1).file, "readCached");
     const positions = [taken(3, 1), taken(6, 1e6)].map(({ position }) => position);
     appended(log, makeBatch(["at the end"]));
     clock.endTick();
@@ -106,7 +107,7 @@ describe("by offset", () => {
   test("records of small reads come along with their headers, until something else is read", () => {
     const { log } = filled();
     const taken = (from: number) => {
-      const plan = log.planBlockingRead(offset(from), offset(90), 400, true);
+      const plan = planNow(log, offset(from), offset(90), 400, true);
       if (isOutOfRange(plan)) throw new Error("out of range");
       return plan.ranges[0]!;
     };
@@ -125,7 +126,7 @@ describe("by offset", () => {
     const { log } = filled();
     const first = readBatches(log)[0]!.bytes.length;
     const count = (maxBytes: number, minOneBatch: boolean) => {
-      const plan = log.planBlockingRead(offset(0), log.stableOffset, maxBytes, minOneBatch);
+      const plan = planNow(log, offset(0), log.stableOffset, maxBytes, minOneBatch);
       return isOutOfRange(plan) ? -1 : plan.byteCount;
     };
     expect([0, 1, first, first + 5].map((max) => count(max, true))).toEqual([first, first, first, first + 5]);
@@ -138,7 +139,7 @@ describe("by offset", () => {
     const all = readBatches(log);
     for (let from = 0; from < 90; from += 3) {
       for (const maxBytes of [1, 150, 500, 1500, 1e6]) {
-        const plan = log.planBlockingRead(offset(from), offset(87), maxBytes, true);
+        const plan = planNow(log, offset(from), offset(87), maxBytes, true);
         if (isOutOfRange(plan)) throw new Error("out of range");
         const start = all.findIndex((each) => each.lastOffset >= from);
         let left = plan.byteCount;
@@ -157,7 +158,7 @@ describe("by offset", () => {
     const { log } = filled();
     log.deleteRecordsBefore(offset(4));
     const read = (from: number, upTo = 90) => {
-      const plan = log.planBlockingRead(offset(from), offset(upTo), 1e6, true);
+      const plan = planNow(log, offset(from), offset(upTo), 1e6, true);
       return isOutOfRange(plan) ? "out" : plan.byteCount > 0 ? plan.startOffset : "nothing";
     };
     expect([3, 4, 89, 90, 91].map((from) => read(from)) as unknown[]).toEqual(["out", 3, 87, "nothing", "out"]);
@@ -168,7 +169,7 @@ describe("by offset", () => {
     const { log } = filled();
     const before = log.sizeBytes;
     appended(log, makeBatch(["staged"]));
-    const plan = log.planBlockingRead(offset(0), log.logEndOffset, 1e6, true);
+    const plan = planNow(log, offset(0), log.logEndOffset, 1e6, true);
     expect(isOutOfRange(plan) ? -1 : plan.byteCount).toBe(before);
   });
 
@@ -188,7 +189,7 @@ describe("by offset", () => {
     }
     const { log } = openLog({ disk, config: opened.log.config, cleanStop: true });
     for (const each of all) {
-      expect(log.planBlockingRead(offset(each.baseOffset + 1), log.stableOffset, 10, true))
+      expect(planNow(log, offset(each.baseOffset + 1), log.stableOffset, 10, true))
         .toMatchObject({ startOffset: each.baseOffset });
     }
   });
@@ -198,7 +199,7 @@ describe("by offset", () => {
     opened.disk.flip(`${LOG_DIR}/00000000000000000000.log`, batch.MAGIC_AT, 0x7f);
     let code: unknown = null;
     try {
-      opened.log.planBlockingRead(offset(0), opened.log.stableOffset, 1e6, true);
+      planNow(opened.log, offset(0), opened.log.stableOffset, 1e6, true);
     } catch (error) {
       code = (error as { errorCode: number }).errorCode;
     }

@@ -19,6 +19,7 @@ import {
   readBatches,
 } from "../../../support/log_harness.ts";
 import type { OpenedLog } from "../../../support/log_harness.ts";
+import { planNow } from "../../../support/plan_now.ts";
 
 interface Sent {
   readonly bytes: Uint8Array;
@@ -160,7 +161,7 @@ class World {
     for (let round = 0; round < 5 && visible.length > 0; round++) {
       const wanted = visible[this.below(visible.length)]!;
       const from = Math.max(wanted.baseOffset, log.logStartOffset);
-      const plan = log.planBlockingRead(from as Offset, log.stableOffset, 1, true);
+      const plan = planNow(log, from as Offset, log.stableOffset, 1, true);
       expect(plan).toMatchObject({ startOffset: wanted.baseOffset, byteCount: wanted.bytes.length });
     }
   }

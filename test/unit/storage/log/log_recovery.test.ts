@@ -25,6 +25,7 @@ import {
 } from "../../../support/log_harness.ts";
 import type { OpenedLog, Opening } from "../../../support/log_harness.ts";
 import { ManualClock } from "../../../support/manual_clock.ts";
+import { planNow } from "../../../support/plan_now.ts";
 
 const SMALL = { segmentBytes: 1000, indexIntervalBytes: 200 };
 const path = (name: string) => `${LOG_DIR}/${name}`;
@@ -591,7 +592,7 @@ describe("batches that only other writers leave", () => {
       .toEqual([[0, 9], [20, 24], [1000, 1000]]);
     // Offsets that compaction took lead to the next batch.
     for (const [from, found] of [[5, 0], [12, 20], [25, 1000], [999, 1000]] as const) {
-      const plan = log.planBlockingRead(from as Offset, log.stableOffset, 1, true);
+      const plan = planNow(log, from as Offset, log.stableOffset, 1, true);
       expect(plan).toMatchObject({ startOffset: found });
     }
   });
