@@ -43,16 +43,16 @@ export async function storedElsewhereFrom(
   const state = image.topicById(log.topicId)?.partitions[log.partition];
   if (state === undefined) return null;
   const isDown = (id: number): boolean => image.brokers.get(id)?.fenced !== false;
-  // The replacement of a dead broker would otherwise wait for records that only this broker may have.
-  const others = state.replicas.filter((id) => id !== nodeId && !(isDown(id) && state.removingReplicas.includes(id)));
+  // A broker that is only fenced may be restarting. That it is gone for good takes an operator's word.
+  const isGone = (id: number): boolean => !image.brokers.has(id) && state.removingReplicas.includes(id);
+  const others = state.replicas.filter((id) => id !== nodeId && !isGone(id));
   if (others.some(isDown)) return null;
   let lowest = Infinity;
   for (const id of others) {
     const [start, end] = await Promise.all([EARLIEST_LOCAL, LATEST].map((which) => offsetOn(peers, id, log, which)));
     if (start == null || end == null) return null;
     // An empty replica may run without its volume, so it shows only that the records below its start are deleted.
-    const isReassigned = state.addingReplicas.includes(id) || state.removingReplicas.includes(id);
-    if (start < end || !isReassigned) lowest = Math.min(lowest, start);
+    if (start < end || !state.addingReplicas.includes(id)) lowest = Math.min(lowest, start);
   }
   return lowest;
 }

@@ -1,5 +1,6 @@
 /** A replica whose oldest segments were removed fetches them again, and the others keep theirs. */
 import { expect, test } from "bun:test";
+import { planUnregisterBroker } from "../../../engine/cluster/controller/plan_unregistration.ts";
 import { ErrorCode } from "../../../engine/core/model/error_code.ts";
 import type { Offset } from "../../../engine/core/model/offsets.ts";
 import { fetchRequest, fetchResponse } from "../../../engine/core/wire/api/01_fetch.ts";
@@ -143,14 +144,40 @@ test("DeleteRecords gives up the records that only an empty replica could have h
   for (const id of [1, 2]) expect(harness.valuesAt(id, "t")).toEqual(VALUES.slice(2));
 });
 
-test("the replacement of a dead broker completes when the other replicas are short", () => {
+/** Broker 1 has lost two segments, and broker 3 is to replace broker 2, which is down. */
+function shortBesideLeaving(): ClusterHarness {
   const harness = filled({}, [1, 2]);
   harness.node(2).kill();
   harness.untilIsr("t", [1]);
   shorten(harness, { 1: 2 });
   harness.reassign("t", [1, 3]);
+  harness.world.time.advance(10_000);
+  return harness;
+}
+
+test("a replica that is down while a reassignment removes it is no evidence that the records are lost", () => {
+  const harness = shortBesideLeaving();
+  harness.world.wait(harness.node(2).start());
+  untilWhole(harness, [1, 3]);
+  for (const id of [1, 3]) expect(harness.valuesAt(id, "t")).toEqual(VALUES);
+});
+
+test("the replacement of a dead broker completes beside short replicas once that broker is unregistered", () => {
+  const harness = shortBesideLeaving();
+  harness.world.wait(harness.cluster.controller.change((context) => planUnregisterBroker(context, 2)));
   untilWhole(harness, [1, 3]);
   expect(harness.valuesAt(3, "t")).toEqual(VALUES.slice(2));
+});
+
+test("an empty replica that a reassignment removes is no evidence either", () => {
+  const { harness, volume } = shortBesideEmpty();
+  harness.reassign("t", [1, 3]);
+  harness.world.time.advance(60_000);
+  harness.world.wait(harness.node(2).stop());
+  harness.node(2).disk = volume;
+  harness.world.wait(harness.node(2).start());
+  untilWhole(harness, [1, 3]);
+  expect(harness.valuesAt(3, "t")).toEqual(VALUES);
 });
 
 test("retention passes segments that were removed from a running broker", () => {
