@@ -10,6 +10,7 @@ import type { Turn } from "../../io/async/turn.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
+import type { Log } from "../../storage/log/log.ts";
 import type { LogEnvironment } from "../../storage/segment/log_environment.ts";
 import type { MetadataImage, TopicImage } from "../metadata/image.ts";
 import type { Outcome } from "../metadata/plans/plan.ts";
@@ -33,6 +34,7 @@ export interface TierHost {
   createTopics(requests: readonly TopicRequest[], how: { validateOnly: boolean }): Promise<readonly Outcome[]>;
   logConfigOf(topic: TopicImage): LogConfig;
   persistLogStarts(): Promise<void>;
+  trimFront(log: Log): Promise<boolean>;
 }
 
 /** Totals since startup. */

@@ -9,6 +9,7 @@ import { noteSkippedFront } from "../log/skipped_front.ts";
 import { emptyBatch } from "../segment/empty_batch.ts";
 import type { HeaderScanner } from "../segment/header_scanner.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
+import { whenLoaded } from "../segment/pending_read.ts";
 import type { SealedSegment } from "../segment/sealed_segment.ts";
 import { positionOf } from "../segment/segment_lookup.ts";
 import type { CleanedOutput } from "./clean_output.ts";
@@ -37,9 +38,16 @@ export async function trimFront(
   await log.compaction.resumeSwap();
   const [old] = log.sealedSegments;
   if (!log.isOpen || old === undefined || offset <= old.baseOffset || offset >= old.nextOffset) return;
-  const position = positionOf(old, offset, environment.scanner);
+  const { scanner } = environment;
+  const { baseOffset, position } = await whenLoaded(old.file.path, () => {
+    guard(old);
+    // No walk over the headers gets past a damaged one.
+    const intact = log.damage.intactFrom(offset)[0]!;
+    const found = scanner.run(false, () => positionOf(intact, offset, scanner));
+    return { position: found, baseOffset: scanner.baseOffset };
+  });
   if (position <= 0) return;
-  await runSoon(noteSkippedFront(log, environment.scanner, environment.scanner.baseOffset));
+  await runSoon(noteSkippedFront(log, scanner, baseOffset));
   guard(old);
   const { codecs, unpackedBytesMax } = environment;
   const reader = new CleanReader({

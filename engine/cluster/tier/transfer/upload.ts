@@ -99,11 +99,23 @@ async function verifiedFile(context: TierContext, upload: Upload): Promise<Segme
     await context.transfers.verifySegment(file, { disk: log.disk, permit });
   } catch (error) {
     requireLeading(); // else the path may have named another file
-    if (error instanceof KafkaError && error.errorCode === ErrorCode.CORRUPT_MESSAGE)
-      log.damage.suspect(local.baseOffset);
+    if (error instanceof KafkaError && error.errorCode === ErrorCode.CORRUPT_MESSAGE) {
+      log.damage.suspect(local.baseOffset, true);
+      await dropDeletedBatches(context, upload);
+    }
     throw error;
   }
   return file;
+}
+
+/**
+ * Nothing repairs a batch below the log start, so the next attempt gets a segment without those. The rewrite verifies
+ * what it keeps. Behind a damaged header, it finds the first live batch only once the scrub has delimited the damage.
+ */
+async function dropDeletedBatches({ host }: TierContext, { local, log }: Upload): Promise<void> {
+  const { logStartOffset } = log;
+  const ranges = log.damage.known.find(({ file }) => file === local.file)?.ranges ?? [];
+  if (local.baseOffset < logStartOffset && ranges.every(({ to }) => to <= logStartOffset)) await host.trimFront(log);
 }
 
 async function indexesOf(context: TierContext, upload: Upload): Promise<Indexes<Uint8Array>> {
