@@ -1,12 +1,10 @@
 /** A tiered log's segments on the local disk. */
 import { withLocalRetention } from "../../core/config/log_config.ts";
-import { DiskFault } from "../../core/model/errors.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import type { Log } from "../../storage/log/log.ts";
 import type { SealedSegment } from "../../storage/segment/sealed_segment.ts";
 import type { LocalPart } from "./plans.ts";
-import { isLargestConfirmed } from "../../storage/log/segment_age.ts";
-import { HeaderScanner } from "../../storage/segment/header_scanner.ts";
+import { isUnreadable, knownTimesOf, loadTimesInBackground, requireTimesOf } from "./segment_times.ts";
 
 /** What one upload covers. */
 export interface Uncopied {
@@ -16,8 +14,6 @@ export interface Uncopied {
 }
 
 const RELATIVE_OFFSET_MAX = 0x7fff_ffff;
-
-let scanner: HeaderScanner | null = null;
 
 /** The sealed segments that remote storage lacks, wholly or in part. */
 export function uncopiedOf({ logStartOffset, readableSegments, sealedSegments, tiering }: Log): Uncopied[] {
@@ -44,13 +40,13 @@ export function dueOf(log: Log): Uncopied[] {
 
 /** A timestamp in the future must not delay the upload without bound. Nor must a disk fault: the upload reports it. */
 function hasWaited(log: Log, segment: SealedSegment, lagMs: number): boolean {
-  try {
-    const ageMs = log.expiryMs - newestMsOf(log, segment);
-    return ageMs < 0 || ageMs >= lagMs;
-  } catch (error) {
-    if (error instanceof DiskFault) return true;
-    throw error;
+  const times = knownTimesOf(segment);
+  if (times === undefined) {
+    loadTimesInBackground(log, uncopiedOf(log));
+    return isUnreadable(segment);
   }
+  const ageMs = log.expiryMs - times.newestMs;
+  return ageMs < 0 || ageMs >= lagMs;
 }
 
 export function bytesOf(segments: readonly Uncopied[]): number {
@@ -69,25 +65,19 @@ export function nextUpload(log: Log): Uncopied | null {
   return filled.nextOffset - baseOffset <= RELATIVE_OFFSET_MAX ? { ...filled, baseOffset } : uncopied[0]!;
 }
 
+/** The times of its segments throw PendingRead. */
 export function localPartOf(log: Log): LocalPart {
   const sealed = log.sealedSegments.map((local, at) => ({
     baseOffset: local.baseOffset,
     nextOffset: log.readableSegments[at + 1]!.baseOffset,
     sizeBytes: local.readableBytes,
-    // It may read the disk, and retention asks only for the oldest segments.
+    // They come from the disk, and retention asks only for the oldest segments.
     get maxTimestamp(): TimestampMs {
-      return newestMsOf(log, local);
+      return requireTimesOf(log, local).newestMs;
     },
     get copiedAtMs(): number {
-      return log.disk.modifiedMs(local.file.path);
+      return requireTimesOf(log, local).modifiedMs;
     },
   }));
   return { sealed, activeBytes: log.activeBytes };
-}
-
-/** A time index that its batch contradicts counts for nothing. */
-export function newestMsOf(log: Log, segment: SealedSegment): TimestampMs {
-  const largest = segment.largestTimestamp();
-  const isKnown = largest.timestamp >= 0 && isLargestConfirmed(segment, largest, (scanner ??= new HeaderScanner()));
-  return isKnown ? largest.timestamp : (log.disk.modifiedMs(segment.file.path) as TimestampMs);
 }

@@ -7,6 +7,7 @@ import { ObjectStoreError } from "../../io/object_store.ts";
 import type { Log } from "../../storage/log/log.ts";
 import { enforceAndTell } from "../../storage/log/logged_retention.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
+import { PendingRead } from "../../storage/segment/pending_read.ts";
 import type { Catalog } from "./catalog/catalog.ts";
 import { deleteSegments } from "./deletion/delete_segments.ts";
 import { bytesOf, dueOf, localPartOf, nextUpload, uncopiedOf } from "./local_segments.ts";
@@ -122,22 +123,36 @@ export class TieredReplica {
   }
 
   async retain(): Promise<void> {
+    // Each wait is for another segment's times, so the loop ends.
+    while (this.history.isTiered && this.partition.isLed) {
+      try {
+        this.#moveStartByRetention();
+        break;
+      } catch (error) {
+        if (!(error instanceof PendingRead)) throw error;
+        await error.loadOrFail();
+        this.#context.requireRunning();
+      }
+    }
     if (!this.history.isTiered) return;
-    if (this.partition.isLed) {
-      const [list, retention] = [this.#catalog.listOf(this.id), this.#retention];
-      const startBy = (rules: Retention): Offset => startAfterRetention(list, this.view, localPartOf(this.log), rules);
-      const { expiry } = this.#context.host.environment;
-      const { retentionBytes, retentionMs } = retention;
-      const unheld = startBy({
-        retentionBytes,
-        retentionMs,
-        nowMs: (this.log.expiryMs + expiry.heldBackMs()) as TimestampMs,
-      });
-      const start = unheld > this.view.logStartOffset ? startBy(retention) : unheld;
-      expiry.hold.noteLog(this.log, start < unheld, "remote");
-      this.history.moveStart(start, "retention");
-    } else this.#context.host.environment.expiry.hold.noteLog(this.log, false, "remote");
+    if (!this.partition.isLed) this.#context.host.environment.expiry.hold.noteLog(this.log, false, "remote");
     await this.#deleteLocal();
+  }
+
+  /** Throws PendingRead before it has changed anything. */
+  #moveStartByRetention(): void {
+    const [list, retention] = [this.#catalog.listOf(this.id), this.#retention];
+    const startBy = (rules: Retention): Offset => startAfterRetention(list, this.view, localPartOf(this.log), rules);
+    const { expiry } = this.#context.host.environment;
+    const { retentionBytes, retentionMs } = retention;
+    const unheld = startBy({
+      retentionBytes,
+      retentionMs,
+      nowMs: (this.log.expiryMs + expiry.heldBackMs()) as TimestampMs,
+    });
+    const start = unheld > this.view.logStartOffset ? startBy(retention) : unheld;
+    expiry.hold.noteLog(this.log, start < unheld, "remote");
+    this.history.moveStart(start, "retention");
   }
 
   /** After `history.readCatalog`. Copies for at most one task interval, so that others have their turn. */

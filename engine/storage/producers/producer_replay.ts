@@ -30,7 +30,7 @@ export function replayProducers(
     scanner.start(segment.file, position, segment.readableBytes);
     while (scanner.next() && scanner.lastOffset < upTo) {
       if (scanner.producerId < 0) continue;
-      const marker = (scanner.attributes & CONTROL_BIT) === 0 ? null : readMarker(segment, scanner);
+      const marker = (scanner.attributes & CONTROL_BIT) === 0 ? null : readMarker(scanner);
       const aborted = producers.apply(scanner, scanner.baseOffset, scanner.maxTimestamp, marker);
       if (aborted !== null) onAborted?.(aborted);
     }
@@ -53,12 +53,8 @@ function startIn(
   }
 }
 
-function readMarker(
-  segment: ReadableSegment,
-  scanner: HeaderScanner,
-): EndTransactionMarker | null {
+function readMarker(scanner: HeaderScanner): EndTransactionMarker | null {
   if (scanner.sizeBytes > MARKER_BATCH_BYTES_MAX) return null;
-  const bytes = new Uint8Array(scanner.sizeBytes);
-  segment.file.read(bytes, 0, bytes.length, scanner.position);
+  const bytes = scanner.copyBatch();
   return endTransactionMarker(bytes, 0, bytes.length);
 }

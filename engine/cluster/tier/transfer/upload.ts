@@ -2,8 +2,9 @@
 import { readInt32, writeInt32 } from "../../../core/base/int64.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
-import type { Offset } from "../../../core/model/offsets.ts";
+import type { Offset, TimestampMs } from "../../../core/model/offsets.ts";
 import type { DiskFile } from "../../../io/disk.ts";
+import { runSoon } from "../../../io/file_steps.ts";
 import type { ByteRange } from "../../../io/object_store.ts";
 import { scans } from "../../../io/scans.ts";
 import { formatEpochCheckpoint } from "../../../storage/log/epoch_checkpoint.ts";
@@ -16,12 +17,13 @@ import {
 } from "../../../storage/producers/producer_snapshot.ts";
 import { ProducerState } from "../../../storage/producers/producer_state.ts";
 import { OFFSET_ENTRY_BYTES } from "../../../storage/segment/offset_index.ts";
+import { PendingRead, whenLoaded } from "../../../storage/segment/pending_read.ts";
 import type { SealedSegment } from "../../../storage/segment/sealed_segment.ts";
 import { SNAPSHOT_SUFFIX, segmentPath } from "../../../storage/segment/segment_names.ts";
 import { TIME_ENTRY_BYTES } from "../../../storage/segment/time_index.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import { fileSource } from "./file_source.ts";
-import { newestMsOf } from "../local_segments.ts";
+import { loadTimes } from "../segment_times.ts";
 import { formatManifest, joinIndexes, keysOf } from "../objects/object_layout.ts";
 import type { Indexes } from "../objects/object_layout.ts";
 import { SegmentState, epochsWithin } from "../catalog/remote_segment.ts";
@@ -49,7 +51,10 @@ export async function uploadSegment(context: TierContext, catalog: Catalog, uplo
   const { counts, settings, transfers } = context;
   const { log, partition, requireLeading } = upload;
   const [file, indexes] = [await verifiedFile(context, upload), await indexesOf(context, upload)];
-  const segment = describe(context, upload, indexes);
+  const times = await loadTimes(log, upload.local);
+  requireLeading();
+  if (times === null) throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "the log has closed during an upload");
+  const segment = describe(context, upload, indexes, times.newestMs);
   const keys = keysOf(settings.keyPrefix, partition, segment);
   const manifest = formatManifest({ ...settings, partition, segment, indexes, nowMs: segment.copiedAtMs });
   try {
@@ -123,6 +128,10 @@ async function indexesOf(context: TierContext, upload: Upload): Promise<Indexes<
   const whole = (file: DiskFile, length: number): Promise<Uint8Array> =>
     fileSource(file, length, context.clock).read({ position: 0, length });
   requireLeading();
+  const producerSnapshot = await producersAt(context, upload);
+  requireLeading();
+  await runSoon(local.open(log.disk));
+  requireLeading();
   const offset = await whole(local.files.offsetIndex, local.offsetIndexBytes);
   requireLeading();
   const timestamp = await whole(local.files.timeIndex, local.timeIndexBytes);
@@ -131,36 +140,65 @@ async function indexesOf(context: TierContext, upload: Upload): Promise<Indexes<
   return {
     offset: shifted(offset, OFFSET_ENTRY_BYTES, 0, shift),
     timestamp: shifted(timestamp, TIME_ENTRY_BYTES, BigInt64Array.BYTES_PER_ELEMENT, shift),
-    producerSnapshot: producersAt(context, log, nextOffset),
+    producerSnapshot,
     leaderEpoch: formatEpochCheckpoint(log.epochs.entries.filter(({ startOffset }) => startOffset < nextOffset)),
     transaction: local.abortedTransactions(),
   };
 }
 
 /** A roll leaves a snapshot. One that is lost is replayed from an earlier one. */
-function producersAt({ host }: TierContext, log: Log, offset: Offset): Uint8Array {
-  const { producerExpirationMs, scanner } = host.environment;
-  const producers = new ProducerState(producerExpirationMs);
+async function producersAt(context: TierContext, upload: Upload): Promise<Uint8Array> {
+  const { log, nextOffset: offset } = upload;
+  const producers = new ProducerState(context.host.environment.producerExpirationMs);
   producers.load([], log.logStartOffset, log.expiryMs);
   for (const at of log.snapshotOffsets.filter((each) => each <= offset).reverse()) {
-    const bytes = log.disk.readAll(segmentPath(log.dir, at, SNAPSHOT_SUFFIX)) ?? new Uint8Array(0);
+    const bytes = await readSnapshot(context, log, at);
     if (at === offset && outlineProducerSnapshot(bytes, scans().crc32c).ok) return bytes;
     const snapshot = parseProducerSnapshot(bytes, scans().crc32c);
     if (!snapshot.ok) continue;
     producers.load(snapshot.value, at, log.expiryMs);
     break;
   }
-  replayProducers(producers, log.readableSegments, scanner, offset);
+  while (producers.endOffset < offset) await replayFurther(context, upload, producers);
   return encodeProducerSnapshot(producers.snapshot(), scans().crc32c);
 }
 
-function describe({ host }: TierContext, upload: Upload, indexes: Indexes<Uint8Array>): RemoteSegment {
+/** Empty if the file is missing. */
+async function readSnapshot({ clock }: TierContext, { dir, disk }: Log, offset: Offset): Promise<Uint8Array> {
+  const path = segmentPath(dir, offset, SNAPSHOT_SUFFIX);
+  const length = (await disk.statSoon(path))?.sizeBytes ?? 0;
+  if (length === 0) return new Uint8Array(0);
+  const file = disk.file(path);
+  return fileSource(file, length, clock)
+    .read({ position: 0, length })
+    .finally(() => file.close());
+}
+
+/** Goes to the end of a segment or to a cold page, because `whenLoaded` allows only so many waits. */
+async function replayFurther({ host }: TierContext, upload: Upload, producers: ProducerState): Promise<void> {
+  const [{ log, requireLeading }, { scanner }, from] = [upload, host.environment, producers.endOffset];
+  requireLeading();
+  const segment = log.sealedSegments.find(({ nextOffset }) => nextOffset > from)!;
+  await runSoon(segment.open(log.disk));
+  await whenLoaded(segment.file.path, () => {
+    requireLeading();
+    const seen = scanner.look(false, () => replayProducers(producers, [segment], scanner, segment.nextOffset));
+    if (seen instanceof PendingRead && producers.endOffset === from) throw seen;
+  });
+}
+
+function describe(
+  { host }: TierContext,
+  upload: Upload,
+  indexes: Indexes<Uint8Array>,
+  maxTimestamp: TimestampMs,
+): RemoteSegment {
   const { baseOffset, local, log, nextOffset } = upload;
   return {
     id: host.environment.random.uuid(),
     baseOffset,
     nextOffset,
-    maxTimestamp: newestMsOf(log, local),
+    maxTimestamp,
     sizeBytes: local.readableBytes,
     brokerId: host.nodeId,
     copiedAtMs: host.environment.clock.wallMs(),
