@@ -324,7 +324,7 @@ export class Controller {
     const context = { ...this.#registrationContext(brokerId), nextOffset };
     const { brokerEpoch, isNewIncarnation } = yield* registerBroker(this.#view(brokerId), registration, context);
     if (isNewIncarnation) {
-      this.#logs.registered(brokerId, clock.monotonicMs());
+      this.#logs.registered(brokerId);
       this.#sessions.begin(brokerId, brokerEpoch, true, clock.monotonicMs());
     }
     yield { records: [], results: [brokerEpoch] };

@@ -1,7 +1,7 @@
 import { decide } from "../../core/base/decision_table.ts";
 import type { Row } from "../../core/base/decision_table.ts";
 import { probe } from "../../core/base/probes.ts";
-import { NO_LOGS, extendsLog, isNewerLog } from "../../core/model/log_report.ts";
+import { NO_LOGS, UNKNOWN_END, extendsLog, isNewerLog } from "../../core/model/log_report.ts";
 import type { LogReport } from "../../core/model/log_report.ts";
 
 export const NO_LEADER = -1;
@@ -73,8 +73,9 @@ export function elect(
   const isWhole = (id: number) => haveAll.includes(id) && canLead(id);
   const firstWhole = replicas.find(isWhole);
   const firstAlive = replicas.find(canLead);
-  const mostComplete = (first: number, isBetter: (log: LogReport, other: LogReport) => boolean): number =>
-    replicas.filter(canLead).reduce((best, id) => {
+  const inService = (): readonly number[] => replicas.filter(canLead);
+  const mostComplete = (first: number, isBetter: typeof extendsLog, among = inService()): number =>
+    among.reduce((best, id) => {
       const [log, other] = [logs.reports.get(id), logs.reports.get(best)];
       return log !== undefined && other !== undefined && isBetter(log, other) ? id : best;
     }, first);
@@ -96,15 +97,22 @@ export function elect(
     case "witness":
       probe("witnesses elect a leader");
       return { leader: mostComplete(witness!, extendsLog), losesRecords: false, isByWitnesses: true };
-    case "last leader":
-      if ((logs.isIncomplete || logs.hasStarting === true) && kind !== "unclean") {
-        return { leader: NO_LEADER, losesRecords: false };
-      }
+    case "last leader": {
       // A newer epoch is no proof here: the last leader may have committed records of an older one.
-      return { leader: mostComplete(lastLeader!, extendsLog), losesRecords: true };
+      const best = mostComplete(lastLeader!, extendsLog);
+      // A replica with more records is waited for, even if it cannot lead yet.
+      const isBest = logs.wait === "over" && mostComplete(best, mayExtend, replicas) === best;
+      return isBest || kind === "unclean"
+        ? { leader: best, losesRecords: true }
+        : { leader: NO_LEADER, losesRecords: false };
+    }
     case "first alive":
       return { leader: mostComplete(firstAlive!, isNewerLog), losesRecords: true };
     case "nobody":
       return { leader: NO_LEADER, losesRecords: false };
   }
+}
+
+function mayExtend(log: LogReport, other: LogReport): boolean {
+  return other.endOffset === UNKNOWN_END ? log.endOffset > 0 : extendsLog(log, other);
 }

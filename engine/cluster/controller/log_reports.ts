@@ -1,10 +1,12 @@
 import type { Uuid } from "../../core/base/uuid.ts";
-import { NO_LOGS } from "../../core/model/log_report.ts";
+import { NO_LOGS, UNKNOWN_END } from "../../core/model/log_report.ts";
 import type { LogReport, LogsOf } from "../../core/model/log_report.ts";
 import type { MonotonicMs } from "../../core/model/offsets.ts";
 import { ReportPages } from "../../core/model/report_pages.ts";
 import type { MetadataImage } from "../metadata/image.ts";
+import { parseLastKnown } from "../metadata/last_known.ts";
 import type { BrokerSessions } from "./broker_sessions.ts";
+import { isDamaged } from "./damaged_leader.ts";
 import { NO_LEADER } from "./election.ts";
 
 interface Received {
@@ -12,11 +14,6 @@ interface Received {
   /** When the broker first reported for this leader epoch. */
   readonly sinceMs: MonotonicMs;
 }
-
-/** A broker that registers more often in a row, each time within the wait, is in a crash loop. */
-const AWAITED_REGISTRATIONS_MAX = 3;
-/** A start may outlast several sessions, for example while the broker catches up on metadata. */
-const STARTING_WAITS_MAX = 8;
 
 /**
  * LogReports: where the logs of leaderless partitions end, by each broker's last heartbeat. An election that
@@ -29,10 +26,8 @@ export class LogReports {
   readonly #waitMs: number;
   /** Null: a broker that sends no reports. */
   readonly #brokers = new Map<number, ReportPages<Received> | null>();
-  /** `heardAtMs`: its first heartbeat, which may come before it knows which partitions to report. */
-  readonly #registrations = new Map<number, { readonly atMs: number; readonly inRow: number; heardAtMs?: number }>();
 
-  /** An election waits at most `waitMs` after the latest new report, registration or first heartbeat. */
+  /** `waitMs`: how long a report counts as due, and after how much silence a broker counts as stopped. */
   constructor(sessions: BrokerSessions, waitMs: number) {
     this.#sessions = sessions;
     this.#waitMs = waitMs;
@@ -40,8 +35,6 @@ export class LogReports {
 
   take(brokerId: number, reports: readonly LogReport[] | null, nowMs: MonotonicMs, pageCount = 1): void {
     if (reports === null) return void this.#brokers.set(brokerId, null);
-    const registration = this.#registrations.get(brokerId);
-    if (registration !== undefined) registration.heardAtMs ??= nowMs;
     const pages = this.#brokers.get(brokerId) ?? new ReportPages();
     const received = reports.map((report): [string, Received] => {
       const key = keyOf(report.topicId, report.partitionIndex);
@@ -63,10 +56,7 @@ export class LogReports {
   }
 
   /** A new process may have another disk. */
-  registered(brokerId: number, nowMs: MonotonicMs): void {
-    const last = this.#registrations.get(brokerId);
-    const inRow = last !== undefined && nowMs - last.atMs < this.#waitMs ? last.inRow + 1 : 1;
-    this.#registrations.set(brokerId, { atMs: nowMs, inRow });
+  registered(brokerId: number): void {
     this.#brokers.delete(brokerId);
   }
 
@@ -74,37 +64,35 @@ export class LogReports {
   at(image: MetadataImage, nowMs: MonotonicMs, registering = -1): LogsOf {
     return (topicId, index, isFenced) => {
       const partition = image.topicById(topicId)?.partitions[index];
-      if (partition?.leader !== NO_LEADER) return NO_LOGS;
+      if (partition?.leader !== NO_LEADER || partition.replicas.length === 1) return NO_LOGS;
+      const { restarted, witnesses } = parseLastKnown(partition.lastKnownElr);
       const reports = new Map<number, LogReport>();
-      let isAnyAwaited = partition.replicas.includes(registering);
+      let isMissing = partition.replicas.includes(registering);
+      let isComing = isMissing;
       let isPageDue = false;
-      let hasReporter = false;
-      let latestMs = isAnyAwaited ? nowMs : -Infinity;
+      let latestMs = -Infinity;
       for (const id of partition.replicas) {
-        const known = this.#brokers.get(id);
-        if (known === null || !this.#sessions.isAlive(id, image.brokers.get(id)?.epoch ?? -1, nowMs)) continue;
-        const last = known?.get(keyOf(topicId, index));
-        const received = last?.report.leaderEpoch === partition.leaderEpoch ? last : undefined;
+        const [known, broker] = [this.#brokers.get(id), image.brokers.get(id)];
+        if (known === null || broker === undefined) continue;
+        const isAlive = this.#sessions.isAlive(id, broker.epoch, nowMs);
+        const last = isAlive ? known?.get(keyOf(topicId, index)) : undefined;
         // The leader epoch of a leaderless partition can skip ahead, and the broker then reports again.
-        hasReporter ||= last !== undefined;
-        if (received !== undefined) reports.set(id, received.report);
-        else isPageDue ||= known?.isPartial === true && partition.replicas.length > 1;
-        const { atMs = -Infinity, heardAtMs = atMs, inRow = 0 } = this.#registrations.get(id) ?? {};
-        if (inRow > AWAITED_REGISTRATIONS_MAX && nowMs - atMs < this.#waitMs) continue;
-        isAnyAwaited ||= received === undefined || this.#sessions.isFenced(id) || isFenced?.(id) === true;
-        latestMs = Math.max(latestMs, heardAtMs, last?.sinceMs ?? -Infinity);
+        const report = last?.report.leaderEpoch === partition.leaderEpoch ? last.report : undefined;
+        if (report !== undefined) reports.set(id, report);
+        // Silence is no evidence about a replica that had every committed record, and neither is an unknown end.
+        const hadAll = restarted.includes(id) || witnesses.includes(id);
+        isMissing ||=
+          report === undefined
+            ? hadAll || this.#sessions.wasHeardSince(id, (nowMs - this.#waitMs) as MonotonicMs)
+            : hadAll && report.endOffset === UNKNOWN_END && !isDamaged(report);
+        if (!isAlive) continue;
+        isPageDue ||= report === undefined && known?.isPartial === true;
+        isComing ||= report === undefined || this.#sessions.isFenced(id) || isFenced?.(id) === true;
+        latestMs = Math.max(latestMs, last?.sinceMs ?? -Infinity);
       }
-      // Only a heartbeat with reports repeats the election.
-      const isAwaited = hasReporter && isAnyAwaited && nowMs - latestMs < this.#waitMs;
-      const hasStarting = hasReporter && partition.replicas.some((id) => this.#isStarting(id, nowMs));
-      return { reports, isIncomplete: isAwaited || isPageDue, hasStarting };
+      if (isPageDue || (isComing && nowMs - latestMs < this.#waitMs)) return { reports, wait: "due" };
+      return { reports, wait: isMissing ? "overdue" : "over" };
     };
-  }
-
-  #isStarting(brokerId: number, nowMs: MonotonicMs): boolean {
-    const { atMs = -Infinity, inRow = 0 } = this.#registrations.get(brokerId) ?? {};
-    const isRecent = nowMs - atMs < STARTING_WAITS_MAX * this.#waitMs;
-    return isRecent && inRow <= AWAITED_REGISTRATIONS_MAX && !this.#brokers.has(brokerId);
   }
 }
 

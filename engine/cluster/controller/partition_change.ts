@@ -11,7 +11,7 @@ import type { ElectionKind } from "./election.ts";
 import { completedReassignment } from "./reassignment.ts";
 import { NO_LOGS } from "../../core/model/log_report.ts";
 import { isDamaged, standInFor } from "./damaged_leader.ts";
-import { NOTHING_KNOWN, formatLastKnown, parseLastKnown, withoutReplicas } from "../metadata/last_known.ts";
+import { NOTHING_KNOWN, countsOn, formatLastKnown, parseLastKnown, withoutReplicas } from "../metadata/last_known.ts";
 import type { LastKnown } from "../metadata/last_known.ts";
 import { confirmedWitness } from "./witnesses.ts";
 
@@ -108,6 +108,9 @@ export function nextPartition(
     (rules.epochRisesOnShrink && !containsAll(isr, before.isr));
   const isAbsent = (id: number): boolean => !witnesses.includes(id) || !logs.reports.has(id);
   const absent = isByWitnesses ? moved.replicas.filter(isAbsent) : known.absent;
+  // After an outage a dead leader keeps its place for a session, and commits nothing without the replicas that return.
+  const mayCommit = leader !== NO_LEADER && isr.length >= rules.minIsr && rules.hasReported?.(leader) !== false;
+  const restarted = hasLost || mayCommit ? [] : restartedAfter(before, known, lost).filter(stays);
   const after: PartitionImage = {
     replicas: moved.replicas,
     directories: directoriesAfter(before, moved.replicas, edit.directories, rules),
@@ -120,7 +123,7 @@ export function nextPartition(
     partitionEpoch: before.partitionEpoch + 1,
     eligibleLeaderReplicas: staysEligible ? eligible.filter((id) => id !== leader) : [],
     lastKnownElr: rules.hasElr
-      ? lastKnownAfter(before.leader, { ...known, witnesses, absent }, { ...moved, isr, leader }, epochRises)
+      ? lastKnownAfter(before.leader, { ...known, witnesses, absent, restarted }, { ...moved, isr, leader }, epochRises)
       : lastKnownElr,
   };
   assertSafeChange(before, after, rules);
@@ -204,6 +207,10 @@ function witnessesAfter(before: PartitionImage, known: LastKnown, edit: Partitio
   return witness === undefined ? kept : [...kept, witness];
 }
 
+function restartedAfter(before: PartitionImage, known: LastKnown, lost: readonly number[]): number[] {
+  return [...new Set([...known.restarted, ...lost.filter((id) => countsOn(before, id))])];
+}
+
 /**
  * After an outage, brokers that are dead count as in service until their sessions expire. As a leader, one of them
  * could for all we know commit without the witnesses. The last leader is waited for, as it may have `acks=1` records.
@@ -226,11 +233,14 @@ function lastKnownAfter(
   after: Pick<PartitionImage, "isr" | "leader" | "replicas">,
   epochRises: boolean,
 ): readonly number[] {
+  const isOutside = (id: number): boolean => after.replicas.includes(id) && !after.isr.includes(id);
   if (after.leader === NO_LEADER) {
-    return formatLastKnown({ ...known, leader: leaderBefore === NO_LEADER ? known.leader : leaderBefore, absent: [] });
+    const leader = leaderBefore === NO_LEADER ? known.leader : leaderBefore;
+    const restarted = known.restarted.filter((id) => leader >= 0 && id !== leader && !known.witnesses.includes(id));
+    return formatLastKnown({ ...known, leader, absent: [], restarted });
   }
-  const absent = known.absent.filter((id) => after.replicas.includes(id) && !after.isr.includes(id));
-  return formatLastKnown({ ...(epochRises ? NOTHING_KNOWN : known), absent });
+  const [absent, restarted] = [known.absent.filter(isOutside), known.restarted.filter(isOutside)];
+  return formatLastKnown({ ...(epochRises ? NOTHING_KNOWN : known), absent, restarted });
 }
 
 function directoriesAfter(

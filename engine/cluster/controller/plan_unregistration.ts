@@ -5,7 +5,8 @@ import { ClusterView } from "./cluster_view.ts";
 import { unregisterBroker } from "./membership.ts";
 
 /** UnregisterBroker (64). The last broker cannot be removed: its partitions would have nobody. */
-export function* planUnregisterBroker({ config, image }: PlanContext, brokerId: number): Steps<Outcome> {
+export function* planUnregisterBroker(context: PlanContext, brokerId: number): Steps<Outcome> {
+  const { config, image } = context;
   if (!image.brokers.has(brokerId)) {
     const text = `Broker ID ${brokerId} is not currently registered`;
     yield { records: [], results: [refused(ErrorCode.BROKER_ID_NOT_REGISTERED, text)] };
@@ -13,7 +14,7 @@ export function* planUnregisterBroker({ config, image }: PlanContext, brokerId: 
     const text = `Broker ${brokerId} is the only one and cannot be unregistered`;
     yield { records: [], results: [refused(ErrorCode.INVALID_REQUEST, text)] };
   } else {
-    yield* unregisterBroker(new ClusterView(image, config), brokerId);
+    yield* unregisterBroker(new ClusterView(image, config, context), brokerId);
     yield { records: [], results: [DONE] };
   }
 }

@@ -9,14 +9,14 @@ import { isDamaged } from "./damaged_leader.ts";
  */
 export function confirmedWitness(
   witnesses: readonly number[],
-  { isIncomplete, reports }: ReplicaLogs,
+  { reports, wait }: ReplicaLogs,
   machineOf: (brokerId: number) => number,
 ): number | null {
   const present = witnesses.flatMap((id) => {
     const log = reports.get(id);
     return log === undefined || log.endOffset < 0 || log.isLost || isDamaged(log) ? [] : [{ id, log }];
   });
-  if (isIncomplete || new Set(present.map(({ id }) => machineOf(id))).size < 2) return null;
+  if (wait === "due" || new Set(present.map(({ id }) => machineOf(id))).size < 2) return null;
   const best = present.find((one) => present.every(({ log }) => isSameLog(one.log, log) || extendsLog(one.log, log)));
   return best?.id ?? null;
 }

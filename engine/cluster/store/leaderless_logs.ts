@@ -1,5 +1,5 @@
 import { Impairment } from "../../core/model/impairment.ts";
-import { EMPTIED_EPOCH } from "../../core/model/log_report.ts";
+import { EMPTIED_EPOCH, SALVAGED_END, UNKNOWN_END } from "../../core/model/log_report.ts";
 import type { LogReport } from "../../core/model/log_report.ts";
 import { pageOf } from "../../core/model/report_pages.ts";
 import type { Page } from "../../core/model/report_pages.ts";
@@ -33,10 +33,11 @@ function reportOf(directory: LogDirectories, nodeId: number, topic: TopicImage, 
   // After a crash, the checkpoints may still be those of a deleted topic of this name.
   const isLost = directory.runEnd === "clean" && directory.isLost(name, partitionIndex);
   const isUsable = log?.topicId === topicId && log.isOpen && log.impairment === Impairment.NONE;
-  // A last leader whose end is unknown is elected, so one without a directory must say that it is empty.
+  // A replica whose end is unknown holds up the election, so one without a directory must say that it is empty.
   const isEmpty = lastKnownElr.includes(nodeId) && !directory.hasPartition(name, partitionIndex);
-  const end = isUsable ? endOf(log) : { endOffset: isLost || isEmpty ? 0 : -1, epochs: [] };
   const found = directory.damageOf(name, partitionIndex);
+  const noEnd = found instanceof LogSalvaged ? SALVAGED_END : UNKNOWN_END;
+  const end = isUsable ? endOf(log) : { endOffset: isLost || isEmpty ? 0 : noEnd, epochs: [] };
   const damage = found instanceof LogSalvaged ? undefined : found?.damage;
   const damagedEnd = damage?.isEndUnknown === true ? Number.MAX_SAFE_INTEGER : (damage?.durableOffset ?? -1);
   return { topicId, partitionIndex, leaderEpoch, isLost, damagedEnd, ...end };

@@ -6,7 +6,7 @@ export interface LogReport {
   readonly partitionIndex: number;
   /** The partition's leader epoch in the broker's metadata. No log grows during this epoch. */
   readonly leaderEpoch: number;
-  /** -1: the log is not open, or is impaired. */
+  /** UNKNOWN_END or SALVAGED_END, if negative. */
   readonly endOffset: number;
   /** The log's latest leader epochs that have records, oldest first; the last one if all records are deleted. */
   readonly epochs: readonly { readonly epoch: number; readonly startOffset: number }[];
@@ -20,10 +20,11 @@ export interface LogReport {
 export interface ReplicaLogs {
   /** By broker. Apache Kafka's brokers send no reports. */
   readonly reports: ReadonlyMap<number, LogReport>;
-  /** A running broker has not reported yet, or is about to come into service. */
-  readonly isIncomplete: boolean;
-  /** A replica has registered and not reported since. Registering has cost it its place in the ISR or ELR. */
-  readonly hasStarting?: boolean;
+  /**
+   * "due": a running broker is about to report, or to come into service.
+   * "overdue": only a replica that may have more records is still missing. Time does not end this state.
+   */
+  readonly wait: "due" | "overdue" | "over";
 }
 
 /** `isFenced`: as the election sees it. A broker's session is unfenced before the metadata says so. */
@@ -32,7 +33,12 @@ export type LogsOf = (topicId: Uuid, partitionIndex: number, isFenced?: (brokerI
 /** The only epoch of a log that recovery emptied, or that never had a record. Any longer log is more complete. */
 export const EMPTIED_EPOCH = -1;
 
-export const NO_LOGS: ReplicaLogs = { reports: new Map(), isIncomplete: false };
+/** The log is not open, or is impaired. */
+export const UNKNOWN_END = -1;
+/** The log opens only to lead, and an operator has accepted its losses. No election waits for its end. */
+export const SALVAGED_END = -2;
+
+export const NO_LOGS: ReplicaLogs = { reports: new Map(), wait: "over" };
 
 /** Whether `log` has every record of `other`, and more. */
 export function extendsLog(log: LogReport, other: LogReport): boolean {

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { nextPartition } from "../../../../engine/cluster/controller/partition_change.ts";
 import { completedReassignment } from "../../../../engine/cluster/controller/reassignment.ts";
 import type { PartitionImage } from "../../../../engine/cluster/metadata/image.ts";
+import { formatLastKnown, parseLastKnown } from "../../../../engine/cluster/metadata/last_known.ts";
 import { randomCase, rulesOf } from "../../../support/controller/random_partitions.ts";
 import type { RandomCase } from "../../../support/controller/random_partitions.ts";
 import { Chance } from "../../../support/chance.ts";
@@ -46,7 +47,9 @@ function question({ alive, edit, election, hasElr, minIsr, partition }: RandomCa
 }
 
 function answer(partition: PartitionImage): string {
-  return [...fieldsOf(partition), partition.eligibleLeaderReplicas, partition.lastKnownElr].join("|");
+  // Kafka does not remember restarted replicas.
+  const lastKnownElr = formatLastKnown({ ...parseLastKnown(partition.lastKnownElr), restarted: [] });
+  return [...fieldsOf(partition), partition.eligibleLeaderReplicas, lastKnownElr].join("|");
 }
 
 const EPOCH = 7;

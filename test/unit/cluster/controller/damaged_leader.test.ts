@@ -17,5 +17,5 @@ test.each([
   ["nobody leads if all are damaged", [damaged(10), damaged(10), damaged(10)], 2, null],
 ])("%s", (_, logs, minIsr, expected) => {
   const reports = new Map(logs.map((log, index) => [index + 1, log]));
-  expect(standInFor(1, [1, 2, 3], minIsr, { reports, isIncomplete: false })).toBe(expected);
+  expect(standInFor(1, [1, 2, 3], minIsr, { reports, wait: "over" })).toBe(expected);
 });

@@ -24,14 +24,15 @@ test.each([
   ["a log that is not open", log(5, { 1: 0 }), log(-1, {}), null],
 ])("two witnesses with %s", (_, first, second, expected) => {
   const reports = new Map([first, second].map((each, at) => [at + 1, each]));
-  expect(confirmedWitness([1, 2], { reports, isIncomplete: false }, Number)).toBe(expected);
-  expect(confirmedWitness([1, 2], { reports, isIncomplete: true }, Number)).toBeNull();
-  expect(confirmedWitness([1], { reports, isIncomplete: false }, Number)).toBeNull();
+  expect(confirmedWitness([1, 2], { reports, wait: "over" }, Number)).toBe(expected);
+  expect(confirmedWitness([1, 2], { reports, wait: "overdue" }, Number)).toBe(expected);
+  expect(confirmedWitness([1, 2], { reports, wait: "due" }, Number)).toBeNull();
+  expect(confirmedWitness([1], { reports, wait: "over" }, Number)).toBeNull();
 });
 
 test("no witness takes the place of a last leader that has lost its log, and clients see only broker IDs", () => {
   const lastKnownElr = withoutReplicas([3, 1, 2], (id) => id === 3);
-  expect(parseLastKnown(lastKnownElr)).toEqual({ leader: -1, witnesses: [1, 2], absent: [] });
+  expect(parseLastKnown(lastKnownElr)).toEqual({ leader: -1, witnesses: [1, 2], absent: [], restarted: [] });
   expect(withoutReplicas([3], (id) => id === 3)).toEqual([]);
   const told = [lastKnownElr, [1, 2, 1], [-2, 3]].map((list) => lastKnownReplicas({ lastKnownElr: list }));
   expect(told).toEqual([[1, 2], [1, 2], []]);
@@ -49,9 +50,21 @@ test("the last leader does not lead alone while a witness is slow to report, or 
   const leaderWith = (reports: Map<number, LogReport>, inService: number[]) => {
     const canLead = (id: number) => inService.includes(id);
     const rules = { minIsr: 1, hasElr: true, election: "online", canLead } as unknown as PartitionRules;
-    return nextPartition(before, {}, rules, { reports, isIncomplete: false }).leader;
+    return nextPartition(before, {}, rules, { reports, wait: "over" }).leader;
   };
   const own = new Map([[1, log(5, { 1: 0 })]]);
   const both = new Map([...own, [2, log(9, { 1: 0 })]]);
   expect([leaderWith(own, [1, 2]), leaderWith(both, [1]), leaderWith(both, [1, 2])]).toEqual([-1, -1, 2]);
+});
+
+test("a replica that restarts uncleanly is remembered, unless a leader is known to commit without it", () => {
+  const rules = { minIsr: 1, hasElr: true, election: "online", canLead: () => true } as unknown as PartitionRules;
+  const afterOutage = { ...rules, hasReported: () => false };
+  const before = partition([1, 2], { isr: [1, 2], leader: 1 });
+  const edit = { isr: [1], lostReplicas: [2] };
+  expect(nextPartition(before, edit, rules).lastKnownElr).toEqual([]);
+  const led = nextPartition(before, edit, afterOutage);
+  expect(nextPartition(led, { isr: [1, 2] }, afterOutage).lastKnownElr).toEqual([]);
+  const offline = nextPartition(led, { isr: [], lostReplicas: [1] }, afterOutage);
+  expect(parseLastKnown(offline.lastKnownElr)).toEqual({ leader: 1, witnesses: [], absent: [], restarted: [2] });
 });
