@@ -4,6 +4,7 @@
  */
 import { dirname } from "node:path";
 import type { PartitionImage } from "../../engine/cluster/metadata/image.ts";
+import { parseLastKnown } from "../../engine/cluster/metadata/last_known.ts";
 import { isZeros } from "../../engine/core/base/zeros.ts";
 import { batchesIn } from "../../engine/core/model/batch_run.ts";
 import { DataDirectoryError } from "../../engine/core/model/errors.ts";
@@ -171,9 +172,10 @@ export class DamagingOutage {
   }
 }
 
-/** Its last leader has returned with another directory id. */
+/** Its last leader has returned with another directory id, and one witness alone is never elected. */
 function hasNoCandidate({ eligibleLeaderReplicas, isr, lastKnownElr }: PartitionImage): boolean {
-  return isr.length + eligibleLeaderReplicas.length + lastKnownElr.length === 0;
+  const { leader, witnesses } = parseLastKnown(lastKnownElr);
+  return isr.length + eligibleLeaderReplicas.length === 0 && leader < 0 && witnesses.length < 2;
 }
 
 /** The controller counts empty new replicas with the damaged one, so it cannot prove that any replica is complete. */
