@@ -104,7 +104,7 @@ export class LogCursor<Plan extends RecordsPlan = RecordsPlan> {
       const range = ranges[index]!;
       const end = range.position + range.length;
       range.file.verified.advanceTo(nowMs);
-      if (!range.file.verified.isWatched) verifyAgain(range);
+      if (range.position < range.file.verified.unwatchedBelow) verifyAgain(range);
       let verifiedEnd = unverifiedFrom(range).position;
       if (verifiedEnd < end) verifiedEnd = verifyCached(range);
       verifyAhead(range, verifiedEnd);

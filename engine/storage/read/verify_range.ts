@@ -36,12 +36,13 @@ export function verifyCached(range: FileRange): number {
   return unverifiedFrom(range).position;
 }
 
-/** Checks the verified part of a range once more, on the event loop, and forgets it unless it is cached and intact. */
+/** Checks the unwatched part of a range once more, on the event loop, and forgets it unless it is cached and intact. */
 export function verifyAgain(range: FileRange): void {
   const { baseOffset, file, length, loaded, position } = range;
   const end = unverifiedFrom(range);
-  const goal = Math.min(position + length, end.position);
+  const goal = Math.min(position + length, end.position, file.verified.unwatchedBelow);
   if (file.storedLength(position, goal - position) === 0) return;
+  file.verified.noteRecheck();
   const verifier = new BatchVerifier({ position, nextOffset: baseOffset }, end);
   const first = loaded?.take()?.subarray(0, goal - position);
   if (first !== undefined) verifier.take(first, first.length);

@@ -22,8 +22,9 @@ export interface Run {
 
 type WatchedFile = Pick<DiskFile, "mayBeReloaded" | "watchOpens" | "isWatched">;
 
-/** A smaller file gets no watch, because verifying it again costs little. */
+/** A smaller file gets no watch, because verifying it again costs little, unless that happens so often in a second. */
 const WATCHED_BYTES_MIN = 256 * 1024;
+const WATCHED_RECHECKS_MIN = 256;
 /** Each scattered read leaves a run. */
 const RUNS_MAX = 1024;
 /** A run is forgotten as a whole, so it stops growing at this size. */
@@ -46,15 +47,21 @@ export class VerifiedBytes {
   /** The adjacent runs that `endFrom` has found last. One fetch asks several times, and most ask the same. */
   #known: Run | null = null;
   #nowMs = 0;
+  #watchedFrom = 0;
+  #recheckCount = 0;
   #damage: { readonly position: number; readonly sinceMs: number } | null = null;
 
   constructor(file: WatchedFile) {
     this.#file = file;
   }
 
-  /** If not, another process may have reloaded verified bytes unnoticed. */
-  get isWatched(): boolean {
-    return this.#file.isWatched;
+  /** Another process may have reloaded the verified bytes below it unnoticed. */
+  get unwatchedBelow(): number {
+    return this.#file.isWatched ? this.#watchedFrom : Infinity;
+  }
+
+  noteRecheck(): void {
+    this.#recheckCount++;
   }
 
   /** Where the last verification has met a bad batch, or -1. */
@@ -73,7 +80,9 @@ export class VerifiedBytes {
   }
 
   #forgetIfReloaded(): void {
-    if (this.#file.mayBeReloaded()) this.forget(0, Infinity);
+    if (!this.#file.mayBeReloaded()) return;
+    this.forget(0, Infinity);
+    if (this.#recheckCount < WATCHED_RECHECKS_MIN) this.#recheckCount = 0;
   }
 
   /** The run that has this byte, if it is verified. */
@@ -106,7 +115,10 @@ export class VerifiedBytes {
     this.#forgetIfReloaded();
     if (this.#runs.length >= RUNS_MAX) this.#runs = [];
     this.#known = null;
-    if (end >= WATCHED_BYTES_MIN) this.#file.watchOpens();
+    if (!this.#file.isWatched && (end >= WATCHED_BYTES_MIN || this.#recheckCount >= WATCHED_RECHECKS_MIN)) {
+      this.#watchedFrom = this.#runs.at(-1)?.position ?? 0;
+      this.#file.watchOpens();
+    }
     const runs = this.#runs;
     let index = this.#indexAt(start);
     const before = index < 0 || runs[index]!.position < start ? null : runs[index]!;

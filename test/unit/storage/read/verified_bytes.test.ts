@@ -59,3 +59,25 @@ test("a steady writer's bytes do not expire, but damage does", () => {
   verified.advanceTo(3_599_000 + DAMAGED_FOR_MS);
   expect(verified.damagedAt).toBe(-1);
 });
+
+function watchable() {
+  const file = { ...UNSHARED, isWatched: false, watchOpens: () => void (file.isWatched = true) };
+  return new VerifiedBytes(file);
+}
+
+test("a watch does not vouch for the bytes that were verified before it began", () => {
+  const verified = watchable();
+  verified.add(0, 200_000, 1 as Offset);
+  expect(verified.unwatchedBelow).toBe(Infinity);
+  verified.add(200_000, 400_000, 2 as Offset);
+  verified.add(400_000, 600_000, 3 as Offset);
+  expect(verified.unwatchedBelow).toBe(200_000);
+});
+
+test("a small file gets a watch once it has many readers", () => {
+  const verified = watchable();
+  verified.add(0, 100, 1 as Offset);
+  for (let reader = 0; reader < 1_000; reader++) verified.noteRecheck();
+  verified.add(100, 200, 2 as Offset);
+  expect(verified.unwatchedBelow).toBe(100);
+});
