@@ -1,4 +1,3 @@
-import { Impairment } from "../../core/model/impairment.ts";
 import { EMPTIED_EPOCH, SALVAGED_END, UNKNOWN_END } from "../../core/model/log_report.ts";
 import type { LogReport } from "../../core/model/log_report.ts";
 import { pageOf } from "../../core/model/report_pages.ts";
@@ -32,7 +31,8 @@ function reportOf(directory: LogDirectories, nodeId: number, topic: TopicImage, 
   const log = directory.findLog(name, partitionIndex);
   // After a crash, the checkpoints may still be those of a deleted topic of this name.
   const isLost = directory.runEnd === "clean" && directory.isLost(name, partitionIndex);
-  const isUsable = log?.topicId === topicId && log.isOpen && log.impairment === Impairment.NONE;
+  // An impaired log counts too: its repair needs a leader, and it may have the only copy of the newest records.
+  const isUsable = log?.topicId === topicId && log.isOpen;
   // A replica whose end is unknown holds up the election, so one without a directory must say that it is empty.
   const isEmpty = lastKnownElr.includes(nodeId) && !directory.hasPartition(name, partitionIndex);
   const found = directory.damageOf(name, partitionIndex);

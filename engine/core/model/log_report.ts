@@ -33,7 +33,7 @@ export type LogsOf = (topicId: Uuid, partitionIndex: number, isFenced?: (brokerI
 /** The only epoch of a log that recovery emptied, or that never had a record. Any longer log is more complete. */
 export const EMPTIED_EPOCH = -1;
 
-/** The log is not open, or is impaired. */
+/** The log is not open. */
 export const UNKNOWN_END = -1;
 /** The log opens only to lead, and an operator has accepted its losses. No election waits for its end. */
 export const SALVAGED_END = -2;
