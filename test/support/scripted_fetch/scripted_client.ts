@@ -19,6 +19,8 @@ export class ScriptedClient {
   /** What the session has of each partition, and what it has told. */
   #asked: readonly Position[] = [];
   readonly #told: string[] = [];
+  /** For each fetch without a response, the partitions with a new leader epoch, which the session must tell again. */
+  readonly #retold: (readonly number[])[] = [];
 
   constructor(wire: WireClient, setting: Setting) {
     this.wire = wire;
@@ -44,6 +46,7 @@ export class ScriptedClient {
       sessionId: this.#sessionId,
       sessionEpoch: hasSession ? this.#sessionEpoch++ : -1,
     });
+    this.#retold.push(named.filter((index) => positions[index]!.epoch !== this.#asked[index]?.epoch));
     if (hasSession) this.#asked = positions;
     return positions;
   }
@@ -57,6 +60,7 @@ export class ScriptedClient {
 
   #compare({ errorCode, responses, sessionId }: Response, answers: readonly Answer[]): void {
     same([errorCode, sessionId !== 0], [ErrorCode.NONE, this.#setting.hasSession]);
+    for (const index of this.#retold.shift()!) this.#told[index] = "";
     const told = responses
       .flatMap(({ partitions }) => partitions)
       .toSorted((one, other) => one.partitionIndex - other.partitionIndex)
