@@ -29,6 +29,15 @@ async function written(isClosed: boolean, config = {}) {
   return isClosed ? dir : `${dir}-copy`;
 }
 
+/** A database whose fsyncs are slow or overlap starts a journal after all, which would restore the record. */
+async function crashedWithoutJournal() {
+  for (let attempt = 0; attempt < 20; attempt++) {
+    const dir = await written(false, BY_COORDINATOR);
+    if (!readdirSync(dir).includes("millrace.journal")) return dir;
+  }
+  throw new Error("every database has started a journal");
+}
+
 function flip(path: string, text: string) {
   const bytes = readFileSync(path);
   bytes[bytes.indexOf(text)]! ^= 1;
@@ -53,7 +62,7 @@ test("one flipped bit after a crash costs nothing while the journal has the reco
 });
 
 test("one flipped bit after a crash costs one record, and only when the operator accepts that", async () => {
-  const dir = await written(false, BY_COORDINATOR);
+  const dir = await crashedWithoutJournal();
   flip(join(dir, "orders-0", SEGMENT), "order 5.");
   await expect(use(dir)).rejects.toMatchObject(DAMAGED);
   await expect(openLog({ dir, topic: "orders", readOnly: true })).rejects.toMatchObject(DAMAGED);

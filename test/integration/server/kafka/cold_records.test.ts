@@ -1,6 +1,6 @@
 /** What a real page cache has lost is verified before a consumer gets it, whoever has brought it back. */
 import { afterEach, beforeEach, describe, expect, spyOn, test } from "bun:test";
-import { closeSync, fstatSync, fsyncSync, openSync, readFileSync, readSync, writeSync } from "node:fs";
+import { closeSync, fstatSync, fsyncSync, mkdtempSync, openSync, readFileSync, readSync, writeSync } from "node:fs";
 import type { Client } from "../../../../engine/cluster/client/client.ts";
 import { incrementalAlterConfigs } from "../../../../engine/cluster/store/metadata_changes.ts";
 import type { Uuid } from "../../../../engine/core/base/uuid.ts";
@@ -224,6 +224,11 @@ describe.skipIf(!native.capabilities.threads)("40 MB", () => {
     calls.reduce((sum, [, length]) => sum + length, 0);
 
   test("that never left the page cache are not read, in any segment or an hour later", async () => {
+    // The kernel may evict the pages of any other file system at any time.
+    client.close();
+    await running.stop();
+    await start({}, mkdtempSync("/dev/shm/millrace-broker-"));
+    await createTopic(client, "t", 1);
     const configs = [{ name: "segment.bytes", value: "15000000", configOperation: 0 }];
     const topic = { resourceType: 2, resourceName: "t", configs };
     await incrementalAlterConfigs(running.store, [topic], { validateOnly: false });
