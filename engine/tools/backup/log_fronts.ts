@@ -46,7 +46,13 @@ export async function readFronts(node: LiveNode): Promise<ReadonlyMap<string, Lo
 /** Moves the log's start back to `front`. Deleted segments come from the `earlier` pass, or else `lostFrom` is set. */
 export async function withFront(tools: Tools, log: SavedLog, front?: LogFront, earlier?: SavedLog): Promise<SavedLog> {
   if (front?.topicId !== log.topicId) return log;
-  return { ...(await withLocalStart(tools, log, front.startOffset, earlier)), skipped: front.skipped };
+  return { ...(await withLocalStart(tools, log, front.startOffset, earlier)), skipped: skippedAt(front, log) };
+}
+
+/** Segments below the start may be removed after the backup time, and then only the later note has their evidence. */
+function skippedAt({ skipped, startOffset }: LogFront, { skipped: later }: SavedLog): SavedLog["skipped"] {
+  if (later === undefined || later.from >= startOffset) return skipped;
+  return { from: later.from, to: Math.min(later.to, startOffset) };
 }
 
 /** As `withFront`. The owner deletes remote segments itself, so a start that has moved past those is a loss. */

@@ -41,6 +41,7 @@ import { StoredVerdicts } from "../../storage/directory/stored_verdicts.ts";
 import { deletedSince, readFronts, withFront, withTieredFront } from "./log_fronts.ts";
 import type { LogFront } from "./log_fronts.ts";
 import { readSalvageNote } from "../../storage/log/salvage_note.ts";
+import { readSkippedNote } from "../../storage/log/skipped_note.ts";
 import { removedPartitions } from "../salvage/removed_partitions.ts";
 import { CLEAN_SHUTDOWN_FILE } from "../../storage/directory/clean_shutdown.ts";
 
@@ -275,6 +276,7 @@ export class NodeCopy {
       startOffset: Math.max(start, baseOffset),
       remote: start < baseOffset ? this.#remoteFront(path, start, baseOffset) : undefined,
       ...(givenUp.length > 0 && { givenUp }),
+      skipped: readSkippedNote(this.node.disk, path) ?? undefined,
       settledOffset: before?.topicId === topicId ? endOfLog(before) : 0,
       cleanedOffset: isBeingCleaned ? segments.at(-1)!.baseOffset : (cleaned.get(topic, partition) ?? null),
     };

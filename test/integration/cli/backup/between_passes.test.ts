@@ -8,6 +8,7 @@ import { withBackups } from "../../../../engine/cli/backup/backup_tools.ts";
 import { SystemClock } from "../../../../engine/io/clock.ts";
 import { systemDisk } from "../../../../engine/io/system/disk_system.ts";
 import { until } from "../../../support/broker/harness.ts";
+import { transactionsIn } from "../../../support/kafka_transactions.ts";
 import { producerAt } from "../../../support/testing/clients.ts";
 import { SILENT, moment, newPaths, restored, startNode } from "../../../support/backup/world.ts";
 
@@ -111,6 +112,45 @@ test.each([
   );
   await using copy = await restored(backups, path());
   expect(copy.values("t")).toEqual([...kept]);
+});
+
+test("a position behind aborted records resumes if their segment is removed after the backup's time", async () => {
+  const dir = path();
+  const later = path();
+  const backups = path();
+  const copy = path();
+  {
+    await using db = await openDatabase(dir);
+    const topic = await db.topic("t");
+    await (await topic.position("p")).save(await topic.append({ value: 1 }));
+    await using client = await transactionsIn(dir);
+    await (await client.begin(["aborted"])).abort();
+    await until(() => topic.endOffset() === 3, "the marker");
+    await topic.deleteBefore(3);
+  }
+  cpSync(dir, later, { recursive: true });
+  {
+    await using db = await openDatabase(later);
+    await (await db.topic("t")).cleanUp();
+  }
+  const changed = ["t-0"];
+  const wallMs = () => {
+    for (const name of changed.splice(0)) {
+      expect(readdirSync(`${dir}/${name}`)).not.toContain("millrace.skipped");
+      rmSync(`${dir}/${name}`, { recursive: true });
+      cpSync(`${later}/${name}`, `${dir}/${name}`, { recursive: true });
+    }
+    return Date.now();
+  };
+  const clock = Object.assign(new SystemClock(), { wallMs });
+  const source = new LiveNode(systemDisk({ readOnly: true }), [dir]);
+  await withBackups(backups, "write", SILENT, (tools) =>
+    takeBackup({ ...tools, clock }, source, { isFull: false, keep: 1 }),
+  );
+  await restoreDatabase(backups, copy);
+  await using db = await openDatabase(copy);
+  const topic = await db.topic("t");
+  expect(await Array.fromAsync(topic.read({ from: await topic.position("p") }))).toEqual([]);
 });
 
 test.each([
