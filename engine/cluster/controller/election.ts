@@ -73,9 +73,8 @@ export function elect(
   const isWhole = (id: number) => haveAll.includes(id) && canLead(id);
   const firstWhole = replicas.find(isWhole);
   const firstAlive = replicas.find(canLead);
-  const inService = (): readonly number[] => replicas.filter(canLead);
-  const mostComplete = (first: number, isBetter: typeof extendsLog, among = inService()): number =>
-    among.reduce((best, id) => {
+  const mostComplete = (first: number, isBetter: typeof extendsLog, among?: readonly number[]): number =>
+    (among ?? replicas.filter(canLead)).reduce((best, id) => {
       const [log, other] = [logs.reports.get(id), logs.reports.get(best)];
       return log !== undefined && other !== undefined && isBetter(log, other) ? id : best;
     }, first);

@@ -48,7 +48,7 @@ export function verifyAgain(range: FileRange): void {
   if (first !== undefined) verifier.take(first, first.length);
   while (verifier.verified.position < goal && !verifier.isDamaged) {
     const wanted = Math.min(Math.max(goal, verifier.openEnd) - verifier.position, INLINE_BYTES_MAX);
-    const count = Math.max(Math.max(wanted, 0) + INLINE_SLACK_BYTES, verifier.neededBytes);
+    const count = Math.max(wanted + INLINE_SLACK_BYTES, verifier.neededBytes);
     const bytes = cachedBytes(range, verifier.position, Math.min(count, end.position - verifier.position));
     if (bytes === null) break;
     verifier.take(bytes, bytes.length);

@@ -22,8 +22,9 @@ export interface Run {
 
 type WatchedFile = Pick<DiskFile, "mayBeReloaded" | "watchOpens" | "isWatched">;
 
-/** A smaller file gets no watch, because verifying it again costs little, unless that happens so often in a second. */
+/** A smaller file gets no watch, because verifying it again costs little. */
 const WATCHED_BYTES_MIN = 256 * 1024;
+/** It gets one after all if it is verified again this often in a second. */
 const WATCHED_RECHECKS_MIN = 256;
 /** Each scattered read leaves a run. */
 const RUNS_MAX = 1024;
