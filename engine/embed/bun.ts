@@ -5,5 +5,5 @@ import type * as Sources from "./entry.ts";
 const engine = (prebuiltEngine() ?? require("./entry.ts")) as typeof Sources;
 
 export const { AppendAborted, ConflictError, DataDirectoryError, DiskFault, KafkaError, UsageError } = engine;
-export const { EmbeddedLog, openDatabase, openLog, startBroker } = engine;
+export const { EmbeddedLog, UnknownOutcomeError, connect, openDatabase, openLog, startBroker } = engine;
 export const { checkDatabase, recoverDatabase, restoreDatabase } = engine;

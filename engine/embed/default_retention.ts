@@ -1,6 +1,6 @@
 /** The library deletes nothing by time unless the program has set a retention. */
 import type { BrokerConfig } from "../core/config/broker_config.ts";
-import type { ConfigValues } from "./options.ts";
+import type { ConfigValues } from "../database/options.ts";
 
 const RETENTION_PROPERTIES = ["log.retention.ms", "log.retention.minutes", "log.retention.hours"] as const;
 const INT32_MAX = 2 ** 31 - 1;

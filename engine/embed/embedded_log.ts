@@ -23,18 +23,18 @@ import type { Partition } from "../storage/partition/partition.ts";
 import type { Store } from "../cluster/store/store.ts";
 import { AppendAborted } from "./append_aborted.ts";
 import { deleteRecords } from "./delete_records.ts";
-import { EarlyWriter } from "./early_writer.ts";
-import type { Machine } from "./machine.ts";
-import { LogReader } from "./log_reader.ts";
-import type { ReadOptions, StoredBatch } from "./log_reader.ts";
-import { requireKnown, requireSignal } from "./options.ts";
-import type { OptionTable } from "./options.ts";
+import { EarlyWriter } from "../database/writes/early_writer.ts";
+import type { Machine } from "../database/machine.ts";
+import { LogReader } from "../database/reader/log_reader.ts";
+import type { ReadOptions, StoredBatch } from "../database/reader/log_reader.ts";
+import { requireKnown, requireSignal } from "../database/options.ts";
+import type { OptionTable } from "../database/options.ts";
 import { Positions } from "./positions.ts";
 import type { Position } from "./positions.ts";
 import { toRecordInput } from "./record.ts";
 import type { EmbeddedRecord } from "./record.ts";
-import type { ReadableLog } from "./readable_log.ts";
-import { requireReadable, requireReadableBatch } from "./readable_size.ts";
+import type { ReadableLog } from "../database/reader/readable_log.ts";
+import { requireReadable, requireReadableBatch } from "../database/writes/readable_size.ts";
 import { keepingAlive } from "../io/keep_alive.ts";
 
 export interface AppendOptions {

@@ -30,8 +30,9 @@ const { api, brokers } = (shared[ENGINE_KEY] ??= {
   brokers: new BrokersOfLoads(),
   modules: loadLateModules(),
 });
-export const { AppendAborted, DataDirectoryError, DiskFault, KafkaError, UsageError } = api;
+export const { AppendAborted, DataDirectoryError, DiskFault, KafkaError, UnknownOutcomeError, UsageError } = api;
 export const { ConflictError, EmbeddedLog, checkDatabase, recoverDatabase, restoreDatabase } = api;
+export const connect = acrossJestFiles(api.connect);
 export const openDatabase = acrossJestFiles(api.openDatabase);
 export const openLog = acrossJestFiles(api.openLog);
 export const startBroker = acrossJestFiles(brokers.nextLoad());

@@ -5,24 +5,26 @@
  *   const offset = await log.append({ key: "a", value: "hello" });
  *   for await (const record of log.read({ from: offset })) console.log(record.offset, record.value);
  */
+export { connect } from "./connect.ts";
 export { openDatabase } from "./open_database.ts";
 export type {
   AtomicWrite, Database, DatabaseBackup, DatabaseBackupOptions, DatabaseOptions, FollowOptions, NewRecord,
   RecordAddress, Topic, TopicAppendOptions, TopicOptions, TopicPosition, TopicReadOptions, TopicRecord, ValueCodec,
-  KeysOptions, PositionResetOptions, CheckOptions, TopicEntry,
+  KeysOptions, PositionResetOptions, CheckOptions, TopicEntry, ConnectOptions, Connection, ConnectionTopic,
 } from "./database/api.ts";
 export { checkDatabase, recoverDatabase, restoreDatabase } from "./repair_database.ts";
 export type {
   DamagedPartition, DatabaseProblem, RecoverOptions, RestoreOptions, RestoredDatabase,
 } from "./database/repair/api.ts";
-export { ConflictError } from "./database/conflict_error.ts";
+export { ConflictError } from "../database/conflict_error.ts";
+export { UnknownOutcomeError } from "../core/model/unknown_outcome.ts";
 export { openLog } from "./open_log.ts";
 export type { OpenLogOptions } from "./open_log.ts";
 export { startBroker } from "./start_broker.ts";
 export type { EmbeddedBroker, StartBrokerOptions } from "./start_broker.ts";
 export { EmbeddedLog } from "./embedded_log.ts";
 export type { AppendOptions } from "./embedded_log.ts";
-export type { ReadOptions, StoredBatch } from "./log_reader.ts";
+export type { ReadOptions, StoredBatch } from "../database/reader/log_reader.ts";
 export type { Position } from "./positions.ts";
 export type { EmbeddedHeader, EmbeddedRecord } from "./record.ts";
 export type { DirectoryOptions } from "./machine.ts";

@@ -15,6 +15,8 @@ export function requireLocalPath(dir: string): void {
   if (scheme === undefined) {
     throw new UsageError('":memory:": there is no in-memory mode. Use a temporary directory and flush: "os"');
   }
-  const advice = /^file:/i.test(scheme) ? "convert it with fileURLToPath" : "a server needs a Kafka client";
+  const advice = /^file:/i.test(scheme)
+    ? "convert it with fileURLToPath"
+    : "for a server, call `connect` with a kafka:// URL";
   throw new UsageError(`"${scheme}..." is a URL: give the path of a local directory; ${advice}`);
 }

@@ -1,23 +1,21 @@
 import { SystemClock } from "../io/clock.ts";
-import type { Clock } from "../io/clock.ts";
 import { NativeCodecs } from "../io/codecs/compression.ts";
 import { SILENT_LOGGER } from "../io/logger.ts";
 import type { Logger } from "../io/logger.ts";
 import { isOpenInThisProcess } from "../io/system/descriptor_targets.ts";
 import { SystemRandom } from "../io/random.ts";
-import type { Random } from "../io/random.ts";
 import { LOCK_FILE } from "../storage/log/directory_names.ts";
 import { didYouMean } from "../core/base/spelling.ts";
 import { resolveProperties } from "../io/system/resolved_properties.ts";
 import { knownBrokerConfigs } from "../core/config/broker_config_table.ts";
 import { parseBrokerConfig } from "../core/config/broker_config.ts";
 import type { BrokerConfig } from "../core/config/broker_config.ts";
-import type { Codecs } from "../core/model/compression.ts";
+import type { Machine } from "../database/machine.ts";
 import { DataDirectoryError, UsageError } from "../core/model/errors.ts";
 import type { FlushMode } from "../core/config/log_config.ts";
 import type { Store } from "../cluster/store/store.ts";
-import { configTexts } from "./options.ts";
-import type { ConfigValues, OptionTable } from "./options.ts";
+import { configTexts } from "../database/options.ts";
+import type { ConfigValues, OptionTable } from "../database/options.ts";
 import { openSharedStore } from "./shared_store.ts";
 import { retentionDefaults, setsRetention } from "./default_retention.ts";
 import { requireLocalPath } from "./local_path.ts";
@@ -43,14 +41,6 @@ export const DIRECTORY_OPTIONS: OptionTable<DirectoryOptions> = {
   properties: null,
   logger: null,
 };
-
-/** The parts of this machine that an engine in this process works with. */
-export interface Machine {
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly codecs: Codecs;
-  readonly logger: Logger;
-}
 
 export function systemMachine(logger: Logger | undefined): Machine {
   return {

@@ -3,38 +3,44 @@
 // The types of `import "millrace"`, made from the sources by test/system/packaging/declarations.ts.
 
 /**
- * Opens a data directory, and creates it if it does not exist. One process at a time can have it open. All opens in
- * that process share it, including `openLog` and `startBroker`.
+ * Opens a database that other processes can use at the same time. `target` is the path of a data directory, which is
+ * created if it does not exist, or a URL: `kafka://HOST:PORT,...` or `kafka+tls://USER:PASSWORD@HOST:PORT`.
  *
- * Rejects with DataDirectoryError (LOCKED if another process has the directory), UsageError or DiskFault.
+ * Rejects with UsageError, DataDirectoryError, or KafkaError if no broker responds or the login fails.
  */
-export declare function openDatabase(dir: string, options?: DatabaseOptions): Promise<Database>;
+export declare function connect(target: string, options?: ConnectOptions): Promise<Connection>;
 
-export interface DatabaseOptions extends Omit<DirectoryOptions, "dir"> {
-    /** Reads the committed records without the lock, so that another process or Worker can own the directory. */
-    readonly readOnly?: boolean;
-}
-
-/** Options for opening a data directory. */
-export interface DirectoryOptions {
-    /** The data directory. It is created if it does not exist. */
-    readonly dir: string;
-    /**
-     * "commit" (default) acknowledges after the fsync. "os" acknowledges from the page cache: records survive a crash of
-     * the process, but not of the machine.
-     */
-    readonly flush?: FlushMode;
-    /** Broker properties, with the names of Kafka's server.properties. */
+export interface ConnectOptions extends SignalOption {
+    /** How many milliseconds an operation waits without any progress before it fails (default 60,000). */
+    readonly timeout?: number;
+    /** Compresses what this connection writes (default "none"). */
+    readonly compression?: CodecName;
+    /** For a URL: Kafka client properties that begin with `ssl.` or `sasl.`, and `client.id`. */
     readonly properties?: ConfigValues;
     /** Receives log messages; `console` works. Failures are reported to the caller with or without a logger. */
     readonly logger?: Logger;
 }
 
+interface SignalOption {
+    /** Ends the wait with the signal's reason. A write that has been started rejects with UnknownOutcomeError instead. */
+    readonly signal?: AbortSignal;
+}
+
+export type CodecName = keyof typeof Codec;
+
 /**
- * When an append is acknowledged: "commit" after the fsync, "os" from the page cache (it then survives a crash of the
- * process, but not of the machine).
+ * The codecs of a record batch. One compressed stream covers all records of a batch; the 61-byte
+ * header is never compressed.
  */
-export type FlushMode = "commit" | "os";
+declare const Codec: {
+    readonly none: 0;
+    readonly gzip: 1;
+    readonly snappy: 2;
+    readonly lz4: 3;
+    readonly zstd: 4;
+};
+
+type Codec = (typeof Codec)[keyof typeof Codec];
 
 /** Configs by name. Values can be strings, numbers or booleans. */
 type ConfigValues = Readonly<Record<string, string | number | boolean>>;
@@ -51,31 +57,29 @@ export interface Logger {
 
 export type LogFields = Readonly<Record<string, string | number | boolean | null | undefined>>;
 
-/** An open data directory. Its topics keep their records until you configure a retention or delete them. */
-export interface Database extends AsyncDisposable {
+/** A database in a directory or on a server. Its topics keep their records until you set a retention or delete them. */
+export interface Connection extends AsyncDisposable {
     /** Opens a topic, and creates it if it does not exist. Values are stored as JSON unless `values` says otherwise. */
     topic(name: string, options: TopicOptions & {
         readonly values: "text";
-    }): Promise<Topic<string>>;
+    }): Promise<ConnectionTopic<string>>;
     topic(name: string, options: TopicOptions & {
         readonly values: "bytes";
-    }): Promise<Topic<Uint8Array>>;
-    topic<Value = unknown>(name: string, options?: TopicOptions & {
-        readonly values?: "json" | "text" | "bytes" | ValueCodec<Value>;
-    }): Promise<Topic<Value>>;
-    /** The names of all topics except Kafka's internal ones, sorted. */
-    listTopics(): string[];
+    }): Promise<ConnectionTopic<Uint8Array>>;
+    topic<Value = unknown>(name: string, options?: TopicOptions & ValuesOption<Value>): Promise<ConnectionTopic<Value>>;
+    /** The names of all topics except Kafka's internal ones, sorted. Await it. */
+    listTopics(options?: SignalOption): Promise<string[]> | string[];
     /** Permanently deletes a topic and its records. Resolves to false if it does not exist. */
-    deleteTopic(name: string): Promise<boolean>;
+    deleteTopic(name: string, options?: SignalOption): Promise<boolean>;
     /** Starts an atomic write across topics and positions. Nothing is written until `commit`. */
     atomic(): AtomicWrite;
-    /** Adds an incremental backup to a folder, while writes continue. `restoreDatabase` reads it. */
+    /** Adds an incremental backup to a folder, while writes continue. `restoreDatabase` reads it. Not for a URL. */
     backup(folder: string, options?: DatabaseBackupOptions): Promise<DatabaseBackup>;
     /** Waits for pending writes, ends all readers and releases the directory. */
     close(): Promise<void>;
 }
 
-export interface TopicOptions {
+export interface TopicOptions extends SignalOption {
     /** The partition count of a new topic (default 1). An existing topic with another count is rejected. */
     readonly partitions?: number;
     /** Kafka topic configs, such as `retention.ms` and `cleanup.policy`. They are also applied to an existing topic. */
@@ -83,7 +87,7 @@ export interface TopicOptions {
 }
 
 /** A topic whose values have the type `Value`. Include `null` in that type if the topic has tombstones. */
-export interface Topic<Value> {
+export interface ConnectionTopic<Value> {
     readonly name: string;
     readonly partitionCount: number;
     /**
@@ -98,7 +102,7 @@ export interface Topic<Value> {
      * rejects with UsageError if several have the key and their order is in doubt. The first use of a key builds the
      * key index.
      */
-    get(key: string, options?: PartitionOption): Promise<TopicRecord<NonNullable<Value>> | null>;
+    get(key: string, options?: PartitionOption & SignalOption): Promise<TopicRecord<NonNullable<Value>> | null>;
     /** Lists the keys that exist, in the order of their UTF-8 bytes. It is not a snapshot, and may see later writes. */
     keys(options?: KeysOptions): AsyncGenerator<string, void, undefined>;
     /** Like `keys`, but yields the latest record of each key. */
@@ -111,18 +115,18 @@ export interface Topic<Value> {
     readMany(options?: TopicReadOptions & BatchSizeOption): AsyncGenerator<TopicRecord<Value>[], void, undefined>;
     /** Like `follow`, but yields arrays of the records that are available. */
     followMany(options?: FollowOptions & BatchSizeOption): AsyncGenerator<TopicRecord<Value>[], void, undefined>;
-    /** The offset of the oldest record. `partition` is required if the topic has several. */
-    startOffset(partition?: number): number;
-    /** The offset after the last committed record or transaction marker. */
-    endOffset(partition?: number): number;
+    /** The offset of the oldest record. `partition` is required if the topic has several. Await it. */
+    startOffset(partition?: number, options?: SignalOption): Promise<number> | number;
+    /** The offset after the last committed record or transaction marker. Await it. */
+    endOffset(partition?: number, options?: SignalOption): Promise<number> | number;
     /** Loads the stored position of a named reader. */
-    position(name: string): Promise<TopicPosition>;
+    position(name: string, options?: SignalOption): Promise<TopicPosition>;
     /** Permanently deletes the records before `offset`. Fails if the topic's `cleanup.policy` is only `compact`. */
-    deleteBefore(offset: number, options?: PartitionOption): Promise<void>;
+    deleteBefore(offset: number, options?: PartitionOption & SignalOption): Promise<void>;
     /** Runs retention and compaction now, as the topic's configs define them, and frees the space of deleted records. */
-    cleanUp(): Promise<void>;
+    cleanUp(options?: SignalOption): Promise<void>;
     /** Frees the key index and deletes its files. The next use of a key rebuilds it from the records. */
-    dropIndex(): Promise<void>;
+    dropIndex(options?: SignalOption): Promise<void>;
 }
 
 export interface NewRecord<Value> {
@@ -134,7 +138,10 @@ export interface NewRecord<Value> {
     readonly timestamp?: number;
 }
 
-export interface TopicAppendOptions extends PartitionOption {
+export interface TopicAppendOptions extends ConditionOptions, SignalOption {
+}
+
+interface ConditionOptions extends PartitionOption {
     /**
      * Appends only if the key's latest record has this offset. Null means that `get` finds no record. All records of the
      * append must have the same key.
@@ -195,6 +202,8 @@ export interface TopicReadOptions extends FollowOptions {
 export interface FollowOptions extends PartitionOption {
     /** Reads only the records of this key, through the key index. */
     readonly key?: string;
+    /** Reads only the records whose key begins with this text. It scans the others. */
+    readonly prefix?: string;
     /** The first offset, a stored position, or "end" to skip all existing records (default: the oldest record). */
     readonly from?: number | TopicPosition | "end";
     /** Starts at the first record whose timestamp is at or after this time. */
@@ -215,12 +224,12 @@ export interface TopicPosition {
     /** The next offset to read, by partition. */
     readonly offsets: readonly number[];
     /** Stores that these records, and all before them in their partitions, have been processed. */
-    save(processed: RecordAddress | readonly RecordAddress[]): Promise<void>;
+    save(processed: RecordAddress | readonly RecordAddress[], options?: SignalOption): Promise<void>;
     /** Moves the position, by default to the oldest record. Reads that have already started are not moved. */
     reset(options?: PositionResetOptions): Promise<void>;
 }
 
-export interface PositionResetOptions extends PartitionOption {
+export interface PositionResetOptions extends PartitionOption, SignalOption {
     /** The next offset to read (default "start"). */
     readonly to?: number | "start" | "end";
 }
@@ -228,6 +237,10 @@ export interface PositionResetOptions extends PartitionOption {
 interface BatchSizeOption {
     /** The most records in one array (default 500). */
     readonly batchSize?: number;
+}
+
+interface ValuesOption<Value> {
+    readonly values?: "json" | "text" | "bytes" | ValueCodec<Value>;
 }
 
 /** Converts values to and from bytes. It never sees `null`, which is stored as a tombstone. */
@@ -239,13 +252,13 @@ export interface ValueCodec<Value> {
 /** Collects writes that become visible together or not at all, as one Kafka transaction. */
 export interface AtomicWrite {
     /** Like `Topic.append`. Conditions refer to the state before this write; if one fails, nothing is written. */
-    append<Value>(topic: Topic<Value>, records: NewRecord<NoInfer<Value>> | readonly NewRecord<NoInfer<Value>>[], options?: TopicAppendOptions): this;
+    append<Value>(topic: ConnectionTopic<Value>, records: NewRecord<NoInfer<Value>> | readonly NewRecord<NoInfer<Value>>[], options?: ConditionOptions): this;
     /** Adds a condition on a key that this write need not change. */
-    check<Value>(topic: Topic<Value>, key: string, options: CheckOptions): this;
+    check<Value>(topic: ConnectionTopic<Value>, key: string, options: CheckOptions): this;
     /** Like `TopicPosition.save`, but the commit rejects with ConflictError if somebody else has moved the position. */
     save(position: TopicPosition, processed: RecordAddress | readonly RecordAddress[]): this;
     /** Resolves to the addresses of all appended records, in order, when the write is durable and visible. */
-    commit(): Promise<RecordAddress[]>;
+    commit(options?: SignalOption): Promise<RecordAddress[]>;
 }
 
 export interface CheckOptions extends PartitionOption {
@@ -267,6 +280,58 @@ export interface DatabaseBackup {
     readonly addedBytes: number;
     /** Names the older backups with data that this database lacks, as after a loss or a restore. `keep` spares them. */
     readonly warnings: readonly string[];
+}
+
+/**
+ * Opens a data directory, and creates it if it does not exist. One process at a time can have it open. All opens in
+ * that process share it, including `openLog` and `startBroker`.
+ *
+ * Rejects with DataDirectoryError (LOCKED if another process has the directory), UsageError or DiskFault.
+ */
+export declare function openDatabase(dir: string, options?: DatabaseOptions): Promise<Database>;
+
+export interface DatabaseOptions extends Omit<DirectoryOptions, "dir"> {
+    /** Reads the committed records without the lock, so that another process or Worker can own the directory. */
+    readonly readOnly?: boolean;
+}
+
+/** Options for opening a data directory. */
+export interface DirectoryOptions {
+    /** The data directory. It is created if it does not exist. */
+    readonly dir: string;
+    /**
+     * "commit" (default) acknowledges after the fsync. "os" acknowledges from the page cache: records survive a crash of
+     * the process, but not of the machine.
+     */
+    readonly flush?: FlushMode;
+    /** Broker properties, with the names of Kafka's server.properties. */
+    readonly properties?: ConfigValues;
+    /** Receives log messages; `console` works. Failures are reported to the caller with or without a logger. */
+    readonly logger?: Logger;
+}
+
+/**
+ * When an append is acknowledged: "commit" after the fsync, "os" from the page cache (it then survives a crash of the
+ * process, but not of the machine).
+ */
+export type FlushMode = "commit" | "os";
+
+/** A data directory that this process has open, so that offsets and the names of topics need no wait. */
+export interface Database extends Connection {
+    topic(name: string, options: TopicOptions & {
+        readonly values: "text";
+    }): Promise<Topic<string>>;
+    topic(name: string, options: TopicOptions & {
+        readonly values: "bytes";
+    }): Promise<Topic<Uint8Array>>;
+    topic<Value = unknown>(name: string, options?: TopicOptions & ValuesOption<Value>): Promise<Topic<Value>>;
+    listTopics(): string[];
+}
+
+/** A topic of a Database. */
+export interface Topic<Value> extends ConnectionTopic<Value> {
+    startOffset(partition?: number): number;
+    endOffset(partition?: number): number;
 }
 
 /** Verifies every batch, index and checkpoint. It changes nothing and takes no lock, but blocks the event loop. */
@@ -358,6 +423,16 @@ export declare class ConflictError extends Error {
     /** The key's last offset, the partition's end offset, or the position's stored offset. Null if there is none. */
     readonly actual: number | null;
     constructor(message: string, actual: number | null);
+}
+
+/**
+ * A write may or may not take effect, but never in part. `cause` says why its outcome is not known. It takes effect
+ * before the next write to its partition that succeeds, or not at all.
+ */
+export declare class UnknownOutcomeError extends Error {
+    readonly name = "UnknownOutcomeError";
+    readonly code = "UNKNOWN_OUTCOME";
+    constructor(cause: unknown);
 }
 
 /**
@@ -479,22 +554,6 @@ export interface AppendOptions {
     readonly compression?: CodecName;
     readonly signal?: AbortSignal;
 }
-
-export type CodecName = keyof typeof Codec;
-
-/**
- * The codecs of a record batch. One compressed stream covers all records of a batch; the 61-byte
- * header is never compressed.
- */
-declare const Codec: {
-    readonly none: 0;
-    readonly gzip: 1;
-    readonly snappy: 2;
-    readonly lz4: 3;
-    readonly zstd: 4;
-};
-
-type Codec = (typeof Codec)[keyof typeof Codec];
 
 export interface ReadOptions {
     /** The first offset (default: the oldest record). */

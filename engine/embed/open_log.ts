@@ -5,18 +5,19 @@ import { ReadOnlyPartition } from "../cluster/store/read_only_partition.ts";
 import { prepareRuntime } from "../io/runtime/prepare.ts";
 import { scans } from "../io/scans.ts";
 import type { Store } from "../cluster/store/store.ts";
-import type * as Engines from "./database/shared_engine.ts";
+import type * as Engines from "../database/shared_engine.ts";
 import { KEEP_RECORDS, keepsRecords } from "./default_retention.ts";
 import { syncForeign } from "../io/system/foreign_sync.ts";
-import { CommitDecisions } from "./commit_decisions.ts";
+import { CommitDecisions } from "../database/commit_decisions.ts";
 import { requireOnlyReplica, requireReplica } from "./local_replica.ts";
 import { requireLocalPath } from "./local_path.ts";
 import { EmbeddedLog } from "./embedded_log.ts";
 import { DIRECTORY_OPTIONS, configOf, openStore, systemMachine } from "./machine.ts";
-import type { DirectoryOptions, Machine } from "./machine.ts";
-import { configTexts, requireOptions } from "./options.ts";
-import type { ConfigValues, OptionTable } from "./options.ts";
-import { applyConfigs, existingTopic, requirePartition, servedPartition } from "./topics.ts";
+import type { DirectoryOptions } from "./machine.ts";
+import type { Machine } from "../database/machine.ts";
+import { configTexts, requireOptions } from "../database/options.ts";
+import type { ConfigValues, OptionTable } from "../database/options.ts";
+import { applyConfigs, existingTopic, requirePartition, servedPartition } from "../database/topics.ts";
 import { keepingAlive } from "../io/keep_alive.ts";
 import { ForeignDirectory } from "../cluster/store/foreign_directory.ts";
 
@@ -96,7 +97,7 @@ async function openWritable(options: OpenLogOptions, index: number): Promise<Emb
 
 /** Releasing the engine closes `store`. Most programs that use only `openLog` start without this code. */
 function retainEngine(store: Store, machine: Machine): Promise<Engines.SharedEngine> {
-  return (require("./database/shared_engine.ts") as typeof Engines).SharedEngine.retain(store, machine);
+  return (require("../database/shared_engine.ts") as typeof Engines).SharedEngine.retain(store, machine);
 }
 
 async function openReadOnly(options: OpenLogOptions, index: number): Promise<EmbeddedLog> {

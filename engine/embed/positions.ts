@@ -3,9 +3,9 @@ import { ErrorCode } from "../core/model/error_code.ts";
 import { UsageError } from "../core/model/errors.ts";
 import type { Partition } from "../storage/partition/partition.ts";
 import type { Store } from "../cluster/store/store.ts";
-import type { Machine } from "./machine.ts";
+import type { Machine } from "../database/machine.ts";
 import { keepingAlive } from "../io/keep_alive.ts";
-import { GroupOffsets } from "./group_offsets.ts";
+import { GroupOffsets } from "../database/group_offsets.ts";
 import { ZERO_UUID } from "../core/base/uuid.ts";
 
 /**

@@ -8,8 +8,8 @@ import { SILENT_LOGGER } from "../io/logger.ts";
 import type * as Nodes from "../node/start_node.ts";
 import { DIRECTORY_OPTIONS, configOf, openStore } from "./machine.ts";
 import type { DirectoryOptions } from "./machine.ts";
-import { configTexts, requireOptions } from "./options.ts";
-import type { OptionTable } from "./options.ts";
+import { configTexts, requireOptions } from "../database/options.ts";
+import type { OptionTable } from "../database/options.ts";
 import { keepingAlive } from "../io/keep_alive.ts";
 
 export interface StartBrokerOptions extends DirectoryOptions {

@@ -29,4 +29,6 @@ export type NodeRole = "broker" | "controller";
 export interface Needs {
   readonly writes: { readonly dir: string } | "temporary" | null;
   readonly listens: boolean;
+  /** It only talks to a server, and so can do without native code. */
+  readonly isClient?: boolean;
 }

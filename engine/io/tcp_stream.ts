@@ -13,6 +13,8 @@ export interface TcpStream {
   drained(): Promise<void>;
   /** After this tick nobody looks at the answer that `bytes` lie in. At most once; never required. */
   giveBack?(bytes: Uint8Array): void;
+  /** Lets the process exit while the connection is open. Absent: it always may, or never. */
+  unref?(): void;
   /** Orderly close (FIN): the kernel still delivers what it has taken, however late. */
   close(): void;
   /** Abortive close (RST): the kernel discards what it has not delivered yet. */

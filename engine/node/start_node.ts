@@ -3,6 +3,7 @@ import type { Store } from "../cluster/store/store.ts";
 import { openAlone } from "../cluster/store/store_opening.ts";
 import { clusterRole } from "../core/config/member_config.ts";
 import { UsageError } from "../core/model/errors.ts";
+import type * as Databases from "../database/server/database_server.ts";
 import type { Platform } from "../io/platform.ts";
 import type * as Registries from "../registry/registry.ts";
 import { Broker } from "../server/kafka/broker.ts";
@@ -62,6 +63,10 @@ function makeRegistry({ codecs, logger, recordClock: clock, store }: Broker): Re
   return new (require("../registry/registry.ts") as typeof Registries).Registry({ clock, codecs, logger, store });
 }
 
+export function makeDatabase(broker: Broker): Databases.DatabaseServer {
+  return new (require("../database/server/database_server.ts") as typeof Databases).DatabaseServer(broker);
+}
+
 async function startKafkaRoles(platform: Platform, options: NodeOptions): Promise<Node> {
   const role = options.openStore === undefined ? clusterRole(options.config) : "alone";
   if (role === "controller") return clusterRoles().startController(platform, options);
@@ -71,7 +76,7 @@ async function startKafkaRoles(platform: Platform, options: NodeOptions): Promis
     options.events?.storeOpened?.(store);
     const { clock, codecs, random } = platform;
     const net = platform.netOf("broker");
-    const broker = Broker.start(store, { ...options, clock, codecs, random, net, makeRegistry });
+    const broker = Broker.start(store, { ...options, clock, codecs, random, net, makeRegistry, makeDatabase });
     const mayGrow = membership === null && options.mayGrow === true;
     return brokerNode(broker, membership, mayGrow ? expectOthers(platform, options, broker) : null, options);
   } catch (error) {

@@ -18,6 +18,7 @@ const LAYERS = [
   "cluster/balance", "cluster/tier", "cluster/store", "cluster/member",
   "server/net", "server/security", "server/coordinators/runtime", "server/coordinators/group",
   "server/coordinators/transaction", "server/coordinators/share", "server/kafka", "server/metrics",
+  "database",
   "zookeeper/wire", "zookeeper/tree", "zookeeper/quorum", "zookeeper/server", "zookeeper",
   "registry/formats", "registry/state", "registry/api", "registry",
   "node",

@@ -66,6 +66,8 @@ export interface ClientOptions {
   readonly traffic?: Traffic | undefined;
   /** Any other node refuses the connection, unless it is Apache Kafka or an earlier release. Absent: any will do. */
   readonly expected?: NodeIdentity | undefined;
+  /** `versionOf` then also knows the APIs that only Millrace serves. */
+  readonly asksOwnApis?: boolean;
 }
 
 /** How a follower receives records. "stream": it will `subscribe`, so frames may stay in the socket's buffers. */
@@ -120,6 +122,7 @@ export class Client {
   readonly #splitter = new FrameSplitter();
   readonly #waiting = new Map<number, Waiting>();
   readonly #serverVersions = new Map<number, VersionRange>();
+  #features: ReadonlyMap<string, number> = new Map();
   #stream: TcpStream | null = null;
   #nextCorrelationId = 1;
   #receivedBytes = 0;
@@ -175,7 +178,7 @@ export class Client {
     }
   }
 
-  async #greet({ expected, traffic }: ClientOptions): Promise<void> {
+  async #greet({ asksOwnApis = false, expected, traffic }: ClientOptions): Promise<void> {
     const address = `${this.host}:${this.port}`;
     try {
       this.#stream = await this.#dialer.connect(this.host, this.port, {
@@ -202,6 +205,7 @@ export class Client {
         clientSoftwareVersion: "0",
         expectedClusterId: expected?.clusterId ?? null,
         expectedNodeId: expected?.nodeId ?? -1,
+        asksOwnApis,
       },
       3,
     );
@@ -210,7 +214,8 @@ export class Client {
       const advice = `check where ${this.host} leads, and the address that node ${expected.nodeId} advertises`;
       throw new WrongNode(`${address} is not node ${expected.nodeId}, but ${who}: ${advice}`);
     }
-    for (const key of versions.apiKeys) {
+    this.#features = new Map(versions.finalizedFeatures.map(({ maxVersionLevel, name }) => [name, maxVersionLevel]));
+    for (const key of [...versions.apiKeys, ...versions.ownApiKeys]) {
       this.#serverVersions.set(key.apiKey, { first: key.minVersion, last: key.maxVersion });
     }
     if (this.#login !== null) await this.#logIn(this.#login);
@@ -257,6 +262,11 @@ export class Client {
   /** By API key. */
   get serverVersions(): ReadonlyMap<number, VersionRange> {
     return this.#serverVersions;
+  }
+
+  /** The cluster's finalized level of a feature, as of the connect. */
+  featureLevel(name: string): number {
+    return this.#features.get(name) ?? 0;
   }
 
   /** The highest version that both sides know; -1 when there is none. */

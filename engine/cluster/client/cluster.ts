@@ -6,18 +6,35 @@ import { ConnectionClosed, ConnectionLost } from "./connection_lost.ts";
 import { findErrorMessage } from "./error_message.ts";
 import { checkSchemes, parseServers } from "./server_address.ts";
 import type { ServerAddress } from "./server_address.ts";
+import { within } from "../../io/async/wait.ts";
 import type { Clock } from "../../io/clock.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError, UsageError } from "../../core/model/errors.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
 import { metadataRequest, metadataResponse } from "../../core/wire/api/03_metadata.ts";
-import type { Fields, InputOfFields, ValueOfFields } from "../../core/wire/schema.ts";
+import type { Fields, InputOfFields, ValueOf, ValueOfFields } from "../../core/wire/schema.ts";
 
 export interface TopicPlace {
   readonly name: string;
   readonly id: Uuid;
   /** By partition index: the node that leads it, -1 while none does. */
   readonly leaders: readonly number[];
+  readonly leaderEpochs: readonly number[];
+  readonly isrs: readonly (readonly number[])[];
+}
+
+/** The head start that a broker has over the next one. */
+const HEDGE_MS = 250;
+
+export function placeOf(name: string, topic: ValueOf<typeof metadataResponse>["topics"][number]): TopicPlace {
+  const partitions = topic.partitions.toSorted((one, other) => one.partitionIndex - other.partitionIndex);
+  return {
+    name,
+    id: topic.topicId,
+    leaders: partitions.map(({ leaderId }) => leaderId),
+    leaderEpochs: partitions.map(({ leaderEpoch }) => leaderEpoch),
+    isrs: partitions.map(({ isrNodes }) => isrNodes),
+  };
 }
 
 function isSame(one: ServerAddress, other: ServerAddress): boolean {
@@ -34,9 +51,10 @@ export class Cluster {
   /** A SASL listener tells anybody its versions, and closes the connection at the next request. */
   #mayNeedLogin: boolean;
   readonly #addresses = new Map<number, ServerAddress>();
-  readonly #clients = new Map<number, Client>();
+  readonly #clients = new Map<string, Client>();
   /** Who asks for a broker that is being connected to gets that connection: `close` must know them all. */
-  readonly #connecting = new Map<number, Promise<Client>>();
+  readonly #connecting = new Map<string, Promise<Client>>();
+  #turn = 0;
 
   private constructor(
     options: Omit<ClientOptions, "host" | "port">,
@@ -54,7 +72,7 @@ export class Cluster {
     servers: string,
     clientId: string,
     clock?: Clock,
-    security: ClientSecurity = {},
+    security: ClientSecurity & Omit<ClientOptions, "host" | "port" | "clientId"> = {},
   ): Promise<Cluster> {
     const options = { clientId, ...(clock === undefined ? {} : { clock }), ...security };
     const failures: ConnectionLost[] = [];
@@ -118,36 +136,65 @@ export class Cluster {
     this.#addresses.set(nodeId, { host, port });
   }
 
-  /** The connection to one broker, by the id that metadata gave it. */
-  async broker(nodeId: number): Promise<Client> {
-    const known = this.#clients.get(nodeId);
-    if (known !== undefined && !known.isLost) return known;
-    const connecting = this.#connecting.get(nodeId) ?? this.#connect(nodeId);
-    this.#connecting.set(nodeId, connecting);
-    try {
-      return await connecting;
-    } finally {
-      this.#connecting.delete(nodeId);
-    }
+  /** So many calls of `anyInTurn` ask every broker. */
+  get addressCount(): number {
+    return this.#knownAddresses.length;
   }
 
-  async #connect(nodeId: number): Promise<Client> {
-    const address = this.#addresses.get(nodeId);
-    if (address === undefined) {
-      const reason = nodeId < 0 ? "no broker leads the partition now" : `no broker has the id ${nodeId}`;
-      throw new KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, reason);
+  get #knownAddresses(): [string, ServerAddress][] {
+    const all = [...this.#addresses.values(), ...this.#servers];
+    return [...new Map(all.map((address) => [`${address.host}:${address.port}`, address]))];
+  }
+
+  /**
+   * For a request that may be served twice. It begins with another broker each time, because one that is cut off
+   * answers from old metadata, and it does not wait long for a silent one.
+   */
+  async anyInTurn<Result>(ask: (client: Client) => Promise<Result>): Promise<Result> {
+    const addresses = this.#knownAddresses;
+    const [first, attempts, { clock }] = [this.#turn++, [] as Promise<Result>[], this.#options];
+    for (let at = 0; at < addresses.length; at++) {
+      const attempt = this.#connection(...addresses[(first + at) % addresses.length]!).then(ask);
+      attempts.push(attempt);
+      const isServed = Promise.race([attempt, Promise.any(attempts)]).then(
+        () => true,
+        (error: unknown) => error instanceof KafkaError,
+      );
+      if (await (clock === undefined ? isServed : within(clock, HEDGE_MS, isServed))) {
+        return Promise.race([attempt, Promise.any(attempts)]);
+      }
     }
-    const client = await Client.connect({ ...this.#options, ...address });
-    this.#clients.set(nodeId, client);
-    return client;
+    return Promise.any(attempts).catch(({ errors }: AggregateError) => Promise.reject(errors[0]));
+  }
+
+  /**
+   * The connection to one broker, by the id that metadata gave it. A broker responds in the order of the requests, so
+   * those that wait there need a `lane` of their own.
+   */
+  broker(nodeId: number, lane = ""): Promise<Client> {
+    const address = this.#addresses.get(nodeId);
+    if (address !== undefined) return this.#connection(`${nodeId} ${lane}`, address);
+    const reason = nodeId < 0 ? "no broker leads the partition now" : `no broker has the id ${nodeId}`;
+    return Promise.reject(new KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, reason));
+  }
+
+  #connection(name: string, address: ServerAddress): Promise<Client> {
+    const known = this.#clients.get(name);
+    if (known !== undefined && !known.isLost) return Promise.resolve(known);
+    const connect = async (): Promise<Client> => {
+      const client = await Client.connect({ ...this.#options, ...address });
+      this.#clients.set(name, client);
+      return client;
+    };
+    if (!this.#connecting.has(name)) this.#connecting.set(name, connect().finally(() => this.#connecting.delete(name)));
+    return this.#connecting.get(name)!;
   }
 
   /** Where the partitions of a topic live. Throws KafkaError when there is no such topic. */
-  async topic(name: string, create: boolean): Promise<TopicPlace> {
-    const answer = await this.any(
-      { request: metadataRequest, response: metadataResponse },
-      { topics: [{ name }], allowAutoTopicCreation: create },
-    );
+  async topic(name: string, create: boolean, isInTurn = false): Promise<TopicPlace> {
+    const call = { request: metadataRequest, response: metadataResponse };
+    const value = { topics: [{ name }], allowAutoTopicCreation: create };
+    const answer = await (isInTurn ? this.anyInTurn((client) => client.call(call, value)) : this.any(call, value));
     for (const broker of answer.brokers) {
       this.#addresses.set(broker.nodeId, { host: broker.host, port: broker.port });
     }
@@ -156,9 +203,7 @@ export class Cluster {
       const code = (topic?.errorCode ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) as ErrorCode;
       throw new KafkaError(code, `topic ${name}: ${findErrorMessage(code)}`);
     }
-    const leaders: number[] = [];
-    for (const partition of topic.partitions) leaders[partition.partitionIndex] = partition.leaderId;
-    return { name, id: topic.topicId, leaders };
+    return placeOf(name, topic);
   }
 
   close(): void {

@@ -4,6 +4,7 @@ import type { Clock } from "../../io/clock.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import { findCoordinatorRequest, findCoordinatorResponse } from "../../core/wire/api/10_find_coordinator.ts";
+import type { InputOf } from "../../core/wire/schema.ts";
 import type { Client } from "./client.ts";
 import type { Cluster } from "./cluster.ts";
 import { ConnectionLost } from "./connection_lost.ts";
@@ -13,6 +14,7 @@ import { findErrorMessage } from "./error_message.ts";
 export const GROUP_KEY = 0;
 export const TRANSACTION_KEY = 1;
 
+const FIND = { request: findCoordinatorRequest, response: findCoordinatorResponse };
 const MANY_KEYS_SINCE_VERSION = 4;
 /** A coordinator that is being created or loaded answers soon. */
 const RETRY_MS = 100;
@@ -26,20 +28,30 @@ export async function coordinatorOf(
   key: string,
 ): Promise<Client> {
   return retryWhilePassing(clock, async () => {
-    const call = { request: findCoordinatorRequest, response: findCoordinatorResponse };
-    const many = cluster.versionOf(findCoordinatorRequest) >= MANY_KEYS_SINCE_VERSION;
-    const answer = await cluster.any(call, many ? { keyType, coordinatorKeys: [key] } : { keyType, key });
-    const place = many ? answer.coordinators[0]! : answer;
-    refuseError(place.errorCode, key, place.errorMessage);
-    cluster.learn(place.nodeId, place.host, place.port);
+    const nodeId = await findCoordinator(cluster, keyType, key, (value) => cluster.any(FIND, value));
     try {
-      return await cluster.broker(place.nodeId);
+      return await cluster.broker(nodeId);
     } catch (error) {
       if (!(error instanceof ConnectionLost) || !cluster.hasSeveralBrokers) throw error;
       // Its cluster will notice, and name another.
       throw new KafkaError(ErrorCode.COORDINATOR_NOT_AVAILABLE, error.message, error);
     }
   });
+}
+
+/** One attempt. Resolves to the coordinator's id, whose address `cluster` then knows. */
+export async function findCoordinator(
+  cluster: Cluster,
+  keyType: number,
+  key: string,
+  ask = (value: InputOf<typeof findCoordinatorRequest>) => cluster.anyInTurn((client) => client.call(FIND, value)),
+): Promise<number> {
+  const many = cluster.versionOf(findCoordinatorRequest) >= MANY_KEYS_SINCE_VERSION;
+  const answer = await ask(many ? { keyType, coordinatorKeys: [key] } : { keyType, key });
+  const place = many ? answer.coordinators[0]! : answer;
+  refuseError(place.errorCode, key, place.errorMessage);
+  cluster.learn(place.nodeId, place.host, place.port);
+  return place.nodeId;
 }
 
 /** Calls `work` again while a coordinator is on its way. */

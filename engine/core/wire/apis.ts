@@ -140,6 +140,9 @@ export const OWN_APIS: readonly Api[] = [
   api(1001, "ReplicaDigests", "0", "0+", BROKER, () => require("./api/1001_replica_digests.ts")),
   api(1002, "ReplicaStream", "0", "0+", BROKER, () => require("./api/1002_replica_stream.ts")),
   api(1003, "SealedSegments", "0", "0+", BROKER, () => require("./api/1003_sealed_segments.ts")),
+  api(1004, "KeyLookup", "0", "0+", BROKER, () => require("./api/1004_key_lookup.ts")),
+  api(1005, "DatabaseWrite", "0", "0+", BROKER, () => require("./api/1005_database_write.ts")),
+  api(1006, "MaintainPartition", "0", "0+", BROKER, () => require("./api/1006_maintain_partition.ts")),
 ];
 
 const byKey: (Api | undefined)[] = [];

@@ -1,33 +1,63 @@
+import type { CodecName } from "../../core/model/compression.ts";
+import type { RecordAddress } from "../../database/records.ts";
+import type { Logger } from "../../io/logger.ts";
 import type { DirectoryOptions } from "../machine.ts";
-import type { ConfigValues } from "../options.ts";
+import type { ConfigValues } from "../../database/options.ts";
+
+export type { RecordAddress };
 
 export interface DatabaseOptions extends Omit<DirectoryOptions, "dir"> {
   /** Reads the committed records without the lock, so that another process or Worker can own the directory. */
   readonly readOnly?: boolean;
 }
 
-/** An open data directory. Its topics keep their records until you configure a retention or delete them. */
-export interface Database extends AsyncDisposable {
+export interface SignalOption {
+  /** Ends the wait with the signal's reason. A write that has been started rejects with UnknownOutcomeError instead. */
+  readonly signal?: AbortSignal;
+}
+
+export interface ConnectOptions extends SignalOption {
+  /** How many milliseconds an operation waits without any progress before it fails (default 60,000). */
+  readonly timeout?: number;
+  /** Compresses what this connection writes (default "none"). */
+  readonly compression?: CodecName;
+  /** For a URL: Kafka client properties that begin with `ssl.` or `sasl.`, and `client.id`. */
+  readonly properties?: ConfigValues;
+  /** Receives log messages; `console` works. Failures are reported to the caller with or without a logger. */
+  readonly logger?: Logger;
+}
+
+/** A database in a directory or on a server. Its topics keep their records until you set a retention or delete them. */
+export interface Connection extends AsyncDisposable {
   /** Opens a topic, and creates it if it does not exist. Values are stored as JSON unless `values` says otherwise. */
-  topic(name: string, options: TopicOptions & { readonly values: "text" }): Promise<Topic<string>>;
-  topic(name: string, options: TopicOptions & { readonly values: "bytes" }): Promise<Topic<Uint8Array>>;
-  topic<Value = unknown>(
-    name: string,
-    options?: TopicOptions & { readonly values?: "json" | "text" | "bytes" | ValueCodec<Value> },
-  ): Promise<Topic<Value>>;
-  /** The names of all topics except Kafka's internal ones, sorted. */
-  listTopics(): string[];
+  topic(name: string, options: TopicOptions & { readonly values: "text" }): Promise<ConnectionTopic<string>>;
+  topic(name: string, options: TopicOptions & { readonly values: "bytes" }): Promise<ConnectionTopic<Uint8Array>>;
+  topic<Value = unknown>(name: string, options?: TopicOptions & ValuesOption<Value>): Promise<ConnectionTopic<Value>>;
+  /** The names of all topics except Kafka's internal ones, sorted. Await it. */
+  listTopics(options?: SignalOption): Promise<string[]> | string[];
   /** Permanently deletes a topic and its records. Resolves to false if it does not exist. */
-  deleteTopic(name: string): Promise<boolean>;
+  deleteTopic(name: string, options?: SignalOption): Promise<boolean>;
   /** Starts an atomic write across topics and positions. Nothing is written until `commit`. */
   atomic(): AtomicWrite;
-  /** Adds an incremental backup to a folder, while writes continue. `restoreDatabase` reads it. */
+  /** Adds an incremental backup to a folder, while writes continue. `restoreDatabase` reads it. Not for a URL. */
   backup(folder: string, options?: DatabaseBackupOptions): Promise<DatabaseBackup>;
   /** Waits for pending writes, ends all readers and releases the directory. */
   close(): Promise<void>;
 }
 
-export interface TopicOptions {
+/** A data directory that this process has open, so that offsets and the names of topics need no wait. */
+export interface Database extends Connection {
+  topic(name: string, options: TopicOptions & { readonly values: "text" }): Promise<Topic<string>>;
+  topic(name: string, options: TopicOptions & { readonly values: "bytes" }): Promise<Topic<Uint8Array>>;
+  topic<Value = unknown>(name: string, options?: TopicOptions & ValuesOption<Value>): Promise<Topic<Value>>;
+  listTopics(): string[];
+}
+
+export interface ValuesOption<Value> {
+  readonly values?: "json" | "text" | "bytes" | ValueCodec<Value>;
+}
+
+export interface TopicOptions extends SignalOption {
   /** The partition count of a new topic (default 1). An existing topic with another count is rejected. */
   readonly partitions?: number;
   /** Kafka topic configs, such as `retention.ms` and `cleanup.policy`. They are also applied to an existing topic. */
@@ -41,7 +71,7 @@ export interface ValueCodec<Value> {
 }
 
 /** A topic whose values have the type `Value`. Include `null` in that type if the topic has tombstones. */
-export interface Topic<Value> {
+export interface ConnectionTopic<Value> {
   readonly name: string;
   readonly partitionCount: number;
   /**
@@ -56,7 +86,7 @@ export interface Topic<Value> {
    * rejects with UsageError if several have the key and their order is in doubt. The first use of a key builds the
    * key index.
    */
-  get(key: string, options?: PartitionOption): Promise<TopicRecord<NonNullable<Value>> | null>;
+  get(key: string, options?: PartitionOption & SignalOption): Promise<TopicRecord<NonNullable<Value>> | null>;
   /** Lists the keys that exist, in the order of their UTF-8 bytes. It is not a snapshot, and may see later writes. */
   keys(options?: KeysOptions): AsyncGenerator<string, void, undefined>;
   /** Like `keys`, but yields the latest record of each key. */
@@ -69,18 +99,24 @@ export interface Topic<Value> {
   readMany(options?: TopicReadOptions & BatchSizeOption): AsyncGenerator<TopicRecord<Value>[], void, undefined>;
   /** Like `follow`, but yields arrays of the records that are available. */
   followMany(options?: FollowOptions & BatchSizeOption): AsyncGenerator<TopicRecord<Value>[], void, undefined>;
-  /** The offset of the oldest record. `partition` is required if the topic has several. */
-  startOffset(partition?: number): number;
-  /** The offset after the last committed record or transaction marker. */
-  endOffset(partition?: number): number;
+  /** The offset of the oldest record. `partition` is required if the topic has several. Await it. */
+  startOffset(partition?: number, options?: SignalOption): Promise<number> | number;
+  /** The offset after the last committed record or transaction marker. Await it. */
+  endOffset(partition?: number, options?: SignalOption): Promise<number> | number;
   /** Loads the stored position of a named reader. */
-  position(name: string): Promise<TopicPosition>;
+  position(name: string, options?: SignalOption): Promise<TopicPosition>;
   /** Permanently deletes the records before `offset`. Fails if the topic's `cleanup.policy` is only `compact`. */
-  deleteBefore(offset: number, options?: PartitionOption): Promise<void>;
+  deleteBefore(offset: number, options?: PartitionOption & SignalOption): Promise<void>;
   /** Runs retention and compaction now, as the topic's configs define them, and frees the space of deleted records. */
-  cleanUp(): Promise<void>;
+  cleanUp(options?: SignalOption): Promise<void>;
   /** Frees the key index and deletes its files. The next use of a key rebuilds it from the records. */
-  dropIndex(): Promise<void>;
+  dropIndex(options?: SignalOption): Promise<void>;
+}
+
+/** A topic of a Database. */
+export interface Topic<Value> extends ConnectionTopic<Value> {
+  startOffset(partition?: number): number;
+  endOffset(partition?: number): number;
 }
 
 export interface NewRecord<Value> {
@@ -90,13 +126,6 @@ export interface NewRecord<Value> {
   readonly headers?: Readonly<Record<string, string | null>>;
   /** Milliseconds since 1970 (default: now). */
   readonly timestamp?: number;
-}
-
-/** Identifies a stored record. Offsets rise within a partition, but can have gaps. */
-export interface RecordAddress {
-  readonly topic: string;
-  readonly partition: number;
-  readonly offset: number;
 }
 
 export interface TopicRecord<Value> extends RecordAddress {
@@ -116,7 +145,9 @@ export interface PartitionOption {
   readonly partition?: number;
 }
 
-export interface TopicAppendOptions extends PartitionOption {
+export interface TopicAppendOptions extends ConditionOptions, SignalOption {}
+
+export interface ConditionOptions extends PartitionOption {
   /**
    * Appends only if the key's latest record has this offset. Null means that `get` finds no record. All records of the
    * append must have the same key.
@@ -134,6 +165,8 @@ export interface CheckOptions extends PartitionOption {
 export interface FollowOptions extends PartitionOption {
   /** Reads only the records of this key, through the key index. */
   readonly key?: string;
+  /** Reads only the records whose key begins with this text. It scans the others. */
+  readonly prefix?: string;
   /** The first offset, a stored position, or "end" to skip all existing records (default: the oldest record). */
   readonly from?: number | TopicPosition | "end";
   /** Starts at the first record whose timestamp is at or after this time. */
@@ -183,12 +216,12 @@ export interface TopicPosition {
   /** The next offset to read, by partition. */
   readonly offsets: readonly number[];
   /** Stores that these records, and all before them in their partitions, have been processed. */
-  save(processed: RecordAddress | readonly RecordAddress[]): Promise<void>;
+  save(processed: RecordAddress | readonly RecordAddress[], options?: SignalOption): Promise<void>;
   /** Moves the position, by default to the oldest record. Reads that have already started are not moved. */
   reset(options?: PositionResetOptions): Promise<void>;
 }
 
-export interface PositionResetOptions extends PartitionOption {
+export interface PositionResetOptions extends PartitionOption, SignalOption {
   /** The next offset to read (default "start"). */
   readonly to?: number | "start" | "end";
 }
@@ -197,16 +230,16 @@ export interface PositionResetOptions extends PartitionOption {
 export interface AtomicWrite {
   /** Like `Topic.append`. Conditions refer to the state before this write; if one fails, nothing is written. */
   append<Value>(
-    topic: Topic<Value>,
+    topic: ConnectionTopic<Value>,
     records: NewRecord<NoInfer<Value>> | readonly NewRecord<NoInfer<Value>>[],
-    options?: TopicAppendOptions,
+    options?: ConditionOptions,
   ): this;
   /** Adds a condition on a key that this write need not change. */
-  check<Value>(topic: Topic<Value>, key: string, options: CheckOptions): this;
+  check<Value>(topic: ConnectionTopic<Value>, key: string, options: CheckOptions): this;
   /** Like `TopicPosition.save`, but the commit rejects with ConflictError if somebody else has moved the position. */
   save(position: TopicPosition, processed: RecordAddress | readonly RecordAddress[]): this;
   /** Resolves to the addresses of all appended records, in order, when the write is durable and visible. */
-  commit(): Promise<RecordAddress[]>;
+  commit(options?: SignalOption): Promise<RecordAddress[]>;
 }
 
 export interface DatabaseBackupOptions {

@@ -1,19 +1,27 @@
 import { UsageError } from "../../core/model/errors.ts";
-import type { AtomicWrite, CheckOptions, NewRecord, RecordAddress, TopicAppendOptions, TopicPosition } from "./api.ts";
+import { requireKnown } from "../../database/options.ts";
+import type {
+  AtomicWrite,
+  CheckOptions,
+  ConditionOptions,
+  NewRecord,
+  RecordAddress,
+  SignalOption,
+  TopicPosition,
+} from "./api.ts";
+import type { Condition, KeyDeletion, PlacedRecord, Save } from "./backend.ts";
 import { StoredPosition } from "./position.ts";
+import { SIGNAL_OPTION } from "./session.ts";
 import type { Session } from "./session.ts";
 import { TopicHandle } from "./topic.ts";
 import type { TopicPartitions } from "./topic_partitions.ts";
-import { planBatches } from "./writes/batches.ts";
-import type { PartitionCondition } from "./writes/conditions.ts";
-import type { Deletion, PlacedInput, PositionSave } from "./writes/write.ts";
 
 export class AtomicBuilder implements AtomicWrite {
   readonly #session: Session;
-  readonly #records: PlacedInput[] = [];
-  readonly #deletions: Deletion[] = [];
-  readonly #conditions: PartitionCondition[] = [];
-  readonly #saves: PositionSave[] = [];
+  readonly #records: PlacedRecord[] = [];
+  readonly #deletions: KeyDeletion[] = [];
+  readonly #conditions: Condition[] = [];
+  readonly #saves: Save[] = [];
   /** Why this builder cannot be used any more. */
   #spent: string | null = null;
 
@@ -24,7 +32,7 @@ export class AtomicBuilder implements AtomicWrite {
   append(
     topic: unknown,
     records: NewRecord<unknown> | readonly NewRecord<unknown>[],
-    options?: TopicAppendOptions,
+    options?: ConditionOptions,
   ): this {
     return this.#add(() => {
       const plan = TopicHandle.planLaterAppend(this.#ownTopic("append", topic), records, options);
@@ -47,13 +55,13 @@ export class AtomicBuilder implements AtomicWrite {
     });
   }
 
-  commit(): Promise<RecordAddress[]> {
+  commit(options: SignalOption = {}): Promise<RecordAddress[]> {
     return this.#session.write(() => {
       this.#requireUsable();
+      requireKnown(options, SIGNAL_OPTION);
       this.#spent = "commit was already called";
-      const batches = planBatches(this.#records, this.#session.engine.machine.clock.wallMs());
-      return { batches, conditions: this.#conditions, saves: this.#saves, deletions: this.#deletions };
-    });
+      return { records: this.#records, conditions: this.#conditions, saves: this.#saves, deletions: this.#deletions };
+    }, options);
   }
 
   /** After an error the write is incomplete, so it must never be committed. */
@@ -79,6 +87,9 @@ export class AtomicBuilder implements AtomicWrite {
   }
 
   #requireOwn({ name, session }: TopicPartitions): void {
-    if (session.engine !== this.#session.owner) throw new UsageError(`topic ${name} belongs to another database`);
+    const { backend } = this.#session;
+    backend.requireWritable();
+    if (session.backend.identity !== backend.identity)
+      throw new UsageError(`topic ${name} belongs to another database`);
   }
 }

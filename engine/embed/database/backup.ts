@@ -9,28 +9,29 @@ import type { Manifest } from "../../tools/backup/manifest.ts";
 import { Repository } from "../../tools/backup/repository.ts";
 import { takeBackup } from "../../tools/backup/take_backup.ts";
 import { Overtaken, Unsteady } from "../../tools/backup/unsteady.ts";
-import { requireKnown } from "../options.ts";
+import { requireKnown } from "../../database/options.ts";
 import type { DatabaseBackup, DatabaseBackupOptions } from "./api.ts";
 import { requireCount, requireFlag } from "./arguments.ts";
-import type { SharedEngine } from "./shared_engine.ts";
+import type { Machine } from "../../database/machine.ts";
 import { omissionsOf } from "../../tools/backup/lineage.ts";
 
 export async function backUp(
-  { machine, store }: SharedEngine,
+  machine: Machine,
+  dir: string,
   folder: string,
   options: DatabaseBackupOptions,
 ): Promise<DatabaseBackup> {
   requireKnown(options, { keep: null, takeOver: null });
   requireFlag("takeOver", options.takeOver);
   requireCount("keep", options.keep, 1);
-  const path = backupFolder("backup", folder, store.dir);
+  const path = backupFolder("backup", folder, dir);
   // Records and metadata can hold secrets.
   makePrivateDirectory(path);
   const place = new FolderPlace(systemDisk({ readOnly: false }), path);
   try {
     const repository = new Repository(place);
     const tools = { ...machine, repository, crc32c: scans().crc32c, onProgress() {} };
-    const node = new LiveNode(systemDisk({ readOnly: true }), [store.dir]);
+    const node = new LiveNode(systemDisk({ readOnly: true }), [dir]);
     const how = { isFull: false, keep: options.keep ?? Infinity, takesOver: options.takeOver === true };
     const { id, manifest } = await takeBackup(tools, node, how).catch(withRepairAdvice);
     if (manifest.lacks !== undefined) {

@@ -1,15 +1,14 @@
-import { KafkaError, UsageError } from "../../core/model/errors.ts";
-import { requireKnown } from "../options.ts";
-import type { PositionResetOptions, RecordAddress, TopicPosition } from "./api.ts";
+import { UsageError } from "../../core/model/errors.ts";
+import { requirePositionName } from "../../database/group_offsets.ts";
+import type { SearchKey } from "../../database/keys/index_part.ts";
+import { requireKnown } from "../../database/options.ts";
+import { untilAborted } from "../../io/async/wait.ts";
+import type { PositionResetOptions, RecordAddress, SignalOption, TopicPosition } from "./api.ts";
 import { listOf } from "./arguments.ts";
-import type { OpenPartition } from "./open_partition.ts";
+import type { PlannedWrite, Save, Target } from "./backend.ts";
 import { PositionState } from "./position_state.ts";
+import { SIGNAL_OPTION, liveSignal } from "./session.ts";
 import type { TopicPartitions } from "./topic_partitions.ts";
-import type { PositionSave } from "./writes/write.ts";
-import type { Offset } from "../../core/model/offsets.ts";
-import { skipToRecord } from "../../storage/log/next_record.ts";
-import { hasMissedNothing } from "../../storage/log/skipped_front.ts";
-import { owned } from "./owned_partition.ts";
 
 /** Implements `TopicPosition` of api.ts, which documents the methods. */
 export class StoredPosition implements TopicPosition {
@@ -20,6 +19,8 @@ export class StoredPosition implements TopicPosition {
   readonly #knownRecords = new Map<number, { readonly from: number; readonly to: number }>();
 
   static async load(topic: TopicPartitions, name: string): Promise<StoredPosition> {
+    topic.session.backend.requireWritable();
+    requirePositionName(name);
     const position = new StoredPosition(topic, name);
     await position.state.load();
     return position;
@@ -28,37 +29,36 @@ export class StoredPosition implements TopicPosition {
   private constructor(topic: TopicPartitions, name: string) {
     this.name = name;
     this.topic = topic;
-    this.state = new PositionState(topic, name);
+    this.state = new PositionState(topic.stored, name);
   }
 
   get offsets(): number[] {
-    return this.topic.all.map(
-      ({ partition }) => this.state.savedOffset(partition.index) ?? partition.log.logStartOffset,
-    );
+    return this.topic.all.map(({ index, startOffset }) => this.state.savedOffset(index) ?? startOffset);
   }
 
-  async save(processed: RecordAddress | readonly RecordAddress[]): Promise<void> {
-    await this.topic.session.write(() => ({ batches: [], conditions: [], saves: this.plan(processed, false) }));
+  async save(processed: RecordAddress | readonly RecordAddress[], options: SignalOption = {}): Promise<void> {
+    requireKnown(options, SIGNAL_OPTION);
+    await this.topic.session.write(() => writeOf(this.plan(processed, false)), options);
   }
 
   async reset(options: PositionResetOptions = {}): Promise<void> {
-    await this.topic.session.write(() => {
-      requireKnown(options, { to: null, partition: null });
-      const { partition, to = "start" } = options;
-      const targets = partition !== undefined || typeof to === "number" ? [this.topic.at(partition)] : this.topic.all;
-      const offsets = new Map(targets.map((target) => [target.partition.index, resetOffset(target, to)]));
-      return { batches: [], conditions: [], saves: [this.state.planReset(offsets)] };
-    });
+    const { session, stored } = this.topic;
+    session.requireOpen();
+    requireKnown(options, { to: null, partition: null, signal: null });
+    const { partition, to = "start" } = options;
+    const targets = partition !== undefined || typeof to === "number" ? [this.topic.at(partition)] : this.topic.all;
+    const signal = liveSignal(options.signal);
+    const refreshed = stored.refreshOffsets(targets);
+    if (refreshed instanceof Promise) await untilAborted(refreshed, signal);
+    const offsets = new Map(targets.map((target) => [target.index, resetOffset(target, to)]));
+    await session.write(() => writeOf([this.state.planReset(offsets)]), options);
   }
 
-  /** Where a read continues. Undefined stands for the oldest record. */
-  resumeOffset(target: OpenPartition): number | undefined {
-    const { index, log } = owned(target).partition;
-    const saved = this.state.savedOffset(index);
-    if (saved === undefined || saved >= log.logStartOffset) return saved;
-    return hasMissedNothing(log, this.topic.session.owner.store.environment.scanner, saved)
-      ? log.logStartOffset
-      : saved;
+  /** Where a read of all records, or those of a key, continues. Undefined stands for the oldest record. */
+  async resumeOffset(target: Target, key: SearchKey | null): Promise<number | undefined> {
+    const saved = this.state.savedOffset(target.index);
+    if (saved === undefined || saved >= target.startOffset) return saved;
+    return (await target.hasMissedNothing(saved, key)) ? target.startOffset : saved;
   }
 
   /** Spares most saves their search for markers. */
@@ -68,7 +68,7 @@ export class StoredPosition implements TopicPosition {
   }
 
   /** Empty if there are no records. */
-  plan(processed: RecordAddress | readonly RecordAddress[], isAtomic: boolean): PositionSave[] {
+  plan(processed: RecordAddress | readonly RecordAddress[], isAtomic: boolean): Save[] {
     const firsts = new Map<number, number>();
     const offsets = new Map<number, number>();
     const { all, name } = this.topic;
@@ -76,7 +76,7 @@ export class StoredPosition implements TopicPosition {
     for (let at = 0; at < records.length;) {
       // A read yields many consecutive records of one partition, which share the lookups.
       const partition = records[at]?.partition as number;
-      const end = all[partition]?.partition.highWatermark ?? 0;
+      const target = all[partition];
       let first = firsts.get(partition) ?? Infinity;
       let next = offsets.get(partition) ?? 0;
       do {
@@ -85,7 +85,7 @@ export class StoredPosition implements TopicPosition {
           record?.topic !== name ||
           !Number.isSafeInteger(record.offset) ||
           record.offset < 0 ||
-          record.offset >= end
+          target?.mayHave(record.offset) !== true
         ) {
           throw new UsageError(
             `position ${this.name}: save the processed records, as they were read from topic ${name}`,
@@ -102,23 +102,19 @@ export class StoredPosition implements TopicPosition {
   }
 
   /** A position on a marker would look as if it had missed a record once the marker is deleted. */
-  #nextRecord(target: OpenPartition, offset: number): number {
-    const { index, lastStableOffset, log } = owned(target).partition;
-    const known = this.#knownRecords.get(index);
-    if (known !== undefined && offset >= known.from && offset < known.to) return offset;
-    try {
-      return skipToRecord(log, this.topic.session.owner.store.environment.scanner, offset as Offset, lastStableOffset);
-    } catch (error) {
-      // Damage behind the processed records is for the next read to report.
-      if (error instanceof KafkaError) return offset;
-      throw error;
-    }
+  #nextRecord(target: Target, offset: number): number {
+    const known = this.#knownRecords.get(target.index);
+    return known !== undefined && offset >= known.from && offset < known.to ? offset : target.nextRecord(offset);
   }
 }
 
+function writeOf(saves: readonly Save[]): PlannedWrite {
+  return { records: [], deletions: [], conditions: [], saves };
+}
+
 /** Null leaves no offset, so that the position stays at the oldest record when records are deleted. */
-function resetOffset({ name, partition }: OpenPartition, to: NonNullable<PositionResetOptions["to"]>): number | null {
-  const [start, end] = [partition.log.logStartOffset, partition.lastStableOffset];
+function resetOffset(target: Target, to: NonNullable<PositionResetOptions["to"]>): number | null {
+  const { name, stableOffset: end, startOffset: start } = target;
   if (to === "start" || to === "end") return to === "end" ? end : null;
   if (Number.isSafeInteger(to) && to >= start && to <= end) return to;
   throw new UsageError(`to ${String(to)}: give "start", "end", or an offset of ${name} from ${start} to ${end}`);

@@ -1,20 +1,14 @@
 import { assert } from "../../core/base/assert.ts";
-import { endOfTick } from "../../io/async/turn.ts";
+import { ConflictError } from "../../database/conflict_error.ts";
+import type { NewOffsets } from "../../database/group_offsets.ts";
 import { POSITION_METADATA_PREFIX } from "../../server/coordinators/group/committed_offset.ts";
-import type { StateRecord } from "../../server/coordinators/runtime/state_machine.ts";
-import { GroupOffsets } from "../group_offsets.ts";
-import type { NewOffsets } from "../group_offsets.ts";
-import { ConflictError } from "./conflict_error.ts";
-import type { TopicPartitions } from "./topic_partitions.ts";
-import type { Ordered, PositionSave } from "./writes/write.ts";
+import type { BackendTopic, Position, Save } from "./backend.ts";
 
 /** What one position object has loaded and saved. It differs from the stored offsets once somebody else moves them. */
-export class PositionState implements Ordered {
-  lastWrite: Promise<void> | null = null;
-  readonly #topic: TopicPartitions;
-  readonly #name: string;
-  readonly #metadata: string;
-  readonly #group: GroupOffsets;
+export class PositionState implements Position {
+  readonly topic: BackendTopic;
+  readonly name: string;
+  readonly metadata: string;
   readonly #saved = new Map<number, number | null>();
   /** Its own saves that are appended and not durable yet, oldest first. */
   readonly #unsettled: Map<number, number | null>[] = [];
@@ -28,19 +22,14 @@ export class PositionState implements Ordered {
   /** After a reset, a loop that began before it would move the position past the records to replay. */
   #reads: "none" | "current" | "before a reset" = "none";
 
-  constructor(topic: TopicPartitions, name: string) {
-    const { coordinators, store } = topic.session.owner;
-    this.#topic = topic;
-    this.#name = name;
-    this.#metadata = POSITION_METADATA_PREFIX + topic.id;
-    this.#group = new GroupOffsets(store, coordinators, name, topic);
+  constructor(topic: BackendTopic, name: string) {
+    this.topic = topic;
+    this.name = name;
+    this.metadata = POSITION_METADATA_PREFIX + topic.id;
   }
 
   async load(): Promise<void> {
-    const partitions = [...this.#topic.all.keys()];
-    while (!this.#isStable(partitions)) await this.#stabilize();
-    for (const partition of partitions) this.#saved.set(partition, this.#stored(partition));
-    await this.#group.partition.log.settled();
+    (await this.topic.loadPosition(this)).forEach((offset, partition) => this.#saved.set(partition, offset));
   }
 
   /** Undefined if nothing was saved for the partition. */
@@ -61,30 +50,24 @@ export class PositionState implements Ordered {
     };
   }
 
-  planReset(offsets: NewOffsets): PositionSave {
+  planReset(offsets: NewOffsets): Save {
     if (this.#reads === "current") this.#reads = "before a reset";
     return this.planSave(offsets, null);
   }
 
   /** With `firsts`, the lowest processed offset by partition, the save fails if another has moved the position. */
-  planSave(offsets: NewOffsets, firsts: ReadonlyMap<number, number> | null): PositionSave {
-    const guarded = [...(firsts?.keys() ?? [])];
+  planSave(offsets: NewOffsets, firsts: ReadonlyMap<number, number> | null): Save {
     const own = new Map(offsets);
-    let records: readonly StateRecord[] = [];
     return {
       position: this,
-      isDecidable: () => this.#isStable(guarded),
-      prepare: () => this.#stabilize(),
-      verify: () => {
-        firsts?.forEach((first, partition) => this.#requireUnmoved(partition, first));
-        records = this.#group.plan(offsets, this.#metadata);
-      },
-      planned: () => ({ partition: this.#group.partition, records }),
-      append: (producer, nowMs) => {
-        assert(!this.#unsettled.includes(own), "a position's save is appended twice", this.#name);
-        const durable = this.#group.append(records, producer, nowMs);
+      offsets,
+      guarded: [...(firsts?.keys() ?? [])],
+      expectedIn: (partition) => this.#expectedIn(partition),
+      verify: (storedIn) => firsts?.forEach((first, at) => this.#requireUnmoved(at, first, storedIn(at))),
+      conflictAt: (partition, stored) => this.#conflictAt(partition, stored),
+      begun: () => {
+        assert(!this.#unsettled.includes(own), "a position's save is appended twice", this.name);
         this.#unsettled.push(own);
-        return durable;
       },
       ended: (isCommitted) => this.#settle(own, isCommitted),
     };
@@ -101,33 +84,19 @@ export class PositionState implements Ordered {
     }
   }
 
-  #requireUnmoved(partition: number, firstProcessed: number): void {
-    const known = (this.#unsettled.findLast((offsets) => offsets.has(partition)) ?? this.#saved).get(partition) ?? null;
-    const actual = this.#stored(partition);
+  #expectedIn(partition: number): number | null {
+    return (this.#unsettled.findLast((offsets) => offsets.has(partition)) ?? this.#saved).get(partition) ?? null;
+  }
+
+  #requireUnmoved(partition: number, firstProcessed: number, actual: number | null): void {
     const isShared = this.#isShared || firstProcessed < (this.#repeatedEnds.get(partition) ?? 0);
     const isStale = this.#reads === "before a reset" || (isShared && firstProcessed < (actual ?? 0));
-    if (actual === known && !isStale) return;
-    const position = `position ${this.#name} in ${this.#topic.name}-${partition}`;
+    if (actual !== this.#expectedIn(partition) || isStale) throw this.#conflictAt(partition, actual);
+  }
+
+  #conflictAt(partition: number, actual: number | null): ConflictError {
+    const position = `position ${this.name} in ${this.topic.name}-${partition}`;
     const advice = "load it again with `topic.position`, and read from there";
-    throw new ConflictError(`another reader has moved ${position} to ${actual ?? "the start"}: ${advice}`, actual);
-  }
-
-  #stored(partition: number): number | null {
-    const { metadata = "", offset = -1 } = this.#group.get(partition) ?? {};
-    const isOfDeletedTopic = metadata !== this.#metadata && metadata.startsWith(POSITION_METADATA_PREFIX);
-    return offset < 0 || isOfDeletedTopic ? null : offset;
-  }
-
-  #isStable(partitions: readonly number[]): boolean {
-    return this.#group.isLoaded && !partitions.some((partition) => this.#group.isUnstable(partition));
-  }
-
-  async #stabilize(): Promise<void> {
-    if (!this.#group.isLoaded) return this.#group.load();
-    const [{ owner }, { partition }] = [this.#topic.session, this.#group];
-    await owner.writer.recover();
-    if (partition.log.firstUnstableOffset !== null) await owner.open(partition).untilStable(partition.log.logEndOffset);
-    // The coordinator applies a marker only after the log has made it stable.
-    else await endOfTick(owner.machine.clock);
+    return new ConflictError(`another reader has moved ${position} to ${actual ?? "the start"}: ${advice}`, actual);
   }
 }

@@ -1,7 +1,8 @@
 /** Converts between an application's records and stored ones. No I/O. */
 import { isBytes } from "../../core/base/is_bytes.ts";
 import { UsageError } from "../../core/model/errors.ts";
-import type { RecordHeader, RecordInput, RecordOf } from "../../core/model/records.ts";
+import type { RecordHeader, RecordInput } from "../../core/model/records.ts";
+import type { FetchedRecord } from "../../database/records.ts";
 import { utf8Of } from "../../io/text_bytes.ts";
 import type { NewRecord, TopicRecord, ValueCodec } from "./api.ts";
 import { encodeJson } from "./json_codec.ts";
@@ -10,9 +11,6 @@ export interface AnyCodec extends ValueCodec<unknown> {
   /** Decodes a value that has been read as text. */
   readonly parse?: (text: string) => unknown;
 }
-
-/** Its fields are strings only for a codec with `parse`. */
-export type FetchedRecord = RecordOf<string>;
 
 const NO_HEADERS: TopicRecord<unknown>["headers"] = Object.freeze({});
 const FIELDS: ReadonlySet<string> = new Set(["key", "value", "headers", "timestamp"]);

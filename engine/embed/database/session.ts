@@ -1,34 +1,28 @@
-import { UsageError } from "../../core/model/errors.ts";
+import { UnknownOutcomeError } from "../../core/model/unknown_outcome.ts";
+import { closedError } from "../../database/open_partition.ts";
+import { requireKnown, requireSignal } from "../../database/options.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
+import { untilAborted } from "../../io/async/wait.ts";
 import type { Cancel } from "../../io/clock.ts";
+import type { Soon } from "../../io/disk.ts";
 import { keepingAlive } from "../../io/keep_alive.ts";
-import type { LogReader } from "../log_reader.ts";
-import type { RecordAddress } from "./api.ts";
-import type { Engine } from "./engine.ts";
-import { closedError } from "./open_partition.ts";
-import type { OpenPartition } from "./open_partition.ts";
-import { SharedEngine } from "./shared_engine.ts";
-import type { Write } from "./writes/write.ts";
+import type { RecordAddress, SignalOption } from "./api.ts";
+import type { Backend, PlannedWrite } from "./backend.ts";
 import { rethrowWithRemedy } from "./remedy.ts";
+
+export const SIGNAL_OPTION = { signal: null };
 
 /** The readers and pending operations of one Database handle, which end when it closes. */
 export class Session {
-  readonly engine: Engine;
-  readonly #readers = new WeakMap<OpenPartition, LogReader>();
+  readonly backend: Backend;
   readonly #lifetime: Lifetime;
   #pendingCount = 0;
   #onIdle: (() => void) | null = null;
   #closing: Promise<void> | null = null;
 
-  constructor(engine: Engine) {
-    this.engine = engine;
-    this.#lifetime = new Lifetime(engine.machine.clock);
-  }
-
-  /** For everything but reading records. */
-  get owner(): SharedEngine {
-    if (this.engine instanceof SharedEngine) return this.engine;
-    throw new UsageError("this database was opened with readOnly: only its owner can write, back up or use positions");
+  constructor(backend: Backend) {
+    this.backend = backend;
+    this.#lifetime = new Lifetime(backend.machine.clock);
   }
 
   get isClosed(): boolean {
@@ -49,36 +43,33 @@ export class Session {
     return this.#lifetime.onStop(action);
   }
 
-  readerOf(target: OpenPartition): LogReader {
-    let reader = this.#readers.get(target);
-    if (reader === undefined) {
-      // Node.js warns of more than ten listeners on one signal.
-      const closed = new AbortController();
-      // Whichever of the two ends first must not be kept by the other.
-      const forget = this.onClose(() => {
-        closed.abort();
-        queueMicrotask(() => target.closeListeners.delete(forget));
-      });
-      target.closeListeners.add(forget);
-      this.#readers.set(target, (reader = target.newReader(closed.signal)));
-    }
-    return reader;
-  }
-
-  /** Never throws synchronously. */
-  write(plan: () => Write): Promise<RecordAddress[]> {
+  /** Never throws synchronously. `plan` validates the options. */
+  write(plan: () => PlannedWrite, options: SignalOption | undefined): Promise<RecordAddress[]> {
     try {
       this.requireOpen();
-      return this.#track(this.owner.writer.write(plan()));
+      this.backend.requireWritable();
+      const write = plan();
+      const signal = liveSignal(options?.signal);
+      const written = this.#track(this.backend.write(write));
+      return untilAborted(written, signal, () =>
+        this.backend.withdraw?.(write, signal!.reason) ? signal!.reason : new UnknownOutcomeError(signal!.reason),
+      );
     } catch (error) {
       return Promise.reject(error);
     }
   }
 
-  /** Runs an operation that `close` waits for. */
-  async run<Result>(operation: () => Promise<Result>): Promise<Result> {
+  /** Runs an operation that `close` waits for. An abort ends only the caller's wait. */
+  async run<Result>(operation: () => Soon<Result>, options: object = {}, known = SIGNAL_OPTION): Promise<Result> {
     this.requireOpen();
-    return this.#track(keepingAlive(operation()));
+    requireKnown(options, known);
+    const signal = liveSignal((options as SignalOption).signal);
+    return untilAborted(this.#track(keepingAlive(operation())), signal);
+  }
+
+  /** For what only a server has to be asked for. */
+  ask<Result>(question: () => Soon<Result>, options: SignalOption | undefined): Soon<Result> {
+    return this.backend.isLocal ? question() : this.run(question, options);
   }
 
   close(): Promise<void> {
@@ -89,7 +80,7 @@ export class Session {
     this.#lifetime.stop();
     const idle =
       this.#pendingCount === 0 ? Promise.resolve() : new Promise<void>((resolve) => (this.#onIdle = resolve));
-    await this.engine.release(idle);
+    await this.backend.close(idle);
   }
 
   /** The result is a new promise, so that a rejection that the program ignores is still reported as unhandled. */
@@ -106,4 +97,11 @@ export class Session {
   readonly #failed = (error: unknown): never => {
     return rethrowWithRemedy(this.#succeeded(error));
   };
+}
+
+/** Throws the reason of a signal that is already aborted. */
+export function liveSignal(signal: AbortSignal | undefined): AbortSignal | undefined {
+  requireSignal(signal);
+  if (signal?.aborted === true) throw signal.reason;
+  return signal;
 }

@@ -1,40 +1,42 @@
 import { UsageError } from "../../core/model/errors.ts";
-import { deleteRecords } from "../delete_records.ts";
-import { requireKnown } from "../options.ts";
-import type { OptionTable } from "../options.ts";
+import { latestOf } from "../../database/key_lookup.ts";
+import { SearchKey } from "../../database/keys/index_part.ts";
+import { requireKnown } from "../../database/options.ts";
+import { untilAborted } from "../../io/async/wait.ts";
+import type { Soon } from "../../io/disk.ts";
+import { andThen } from "../../io/file_steps.ts";
 import type {
   CheckOptions,
+  ConditionOptions,
   KeysOptions,
   PartitionOption,
   RecordAddress,
+  SignalOption,
   TopicAppendOptions,
   TopicRecord,
 } from "./api.ts";
 import { requireCount } from "./arguments.ts";
-import { holdersOf, latestOf } from "./key_lookup.ts";
-import { SearchKey } from "./keys/index_part.ts";
-import { owned } from "./owned_partition.ts";
+import type { KeyCondition, PlannedWrite, Target } from "./backend.ts";
+import { keyCondition, planAppend } from "./plan_append.ts";
+import type { AnyRecords } from "./plan_append.ts";
 import { StoredPosition } from "./position.ts";
 import { listEntries, listKeys } from "./reads/list_keys.ts";
 import type { AnyReadOptions } from "./reads/plan_ranges.ts";
 import { TopicReader } from "./reads/topic_reader.ts";
 import { decodeRecord, encodeText, withOwnBytes } from "./record_format.ts";
 import type { AnyCodec } from "./record_format.ts";
-import { cleanUp } from "./space/clean_up.ts";
-import { spendReserveIfFull, withReserve } from "./space/reserve.ts";
+import { liveSignal } from "./session.ts";
+import { holdersOf } from "./topic_partitions.ts";
 import type { TopicPartitions } from "./topic_partitions.ts";
-import { planBatches } from "./writes/batches.ts";
-import { LastOffsetCondition } from "./writes/conditions.ts";
-import type { PartitionCondition } from "./writes/conditions.ts";
-import { planAppend } from "./writes/plan_append.ts";
-import type { AnyRecords } from "./writes/plan_append.ts";
-import type { AppendPlan } from "./writes/write.ts";
-import type { SourcePartition } from "./source_partition.ts";
 
-const PARTITION_OPTION: OptionTable<PartitionOption> = { partition: null };
+type AnyRecord = TopicRecord<unknown>;
+
+const PARTITION_OPTIONS = { partition: null, signal: null };
+const CONDITION_OPTIONS = { partition: null, ifLastOffset: null, ifEndOffset: null };
+const APPEND_OPTIONS = { ...CONDITION_OPTIONS, signal: null };
 const NO_OPTIONS = {};
 
-/** Implements `Topic` of api.ts, which documents the methods. */
+/** Implements `ConnectionTopic` and `Topic` of api.ts, which documents the methods. */
 export class TopicHandle {
   readonly name: string;
   readonly #partitions: TopicPartitions;
@@ -43,7 +45,7 @@ export class TopicHandle {
   constructor(partitions: TopicPartitions, codec: AnyCodec) {
     this.name = partitions.name;
     this.#partitions = partitions;
-    this.#codec = codec;
+    this.#codec = partitions.session.backend.isLocal ? codec : withOwnBytes(codec);
   }
 
   static partitionsOf(topic: TopicHandle): TopicPartitions {
@@ -51,18 +53,19 @@ export class TopicHandle {
   }
 
   /** For a write that is encoded after the call returns, when the caller may have reused its byte arrays. */
-  static planLaterAppend(topic: TopicHandle, records: AnyRecords, options?: TopicAppendOptions): AppendPlan {
+  static planLaterAppend(topic: TopicHandle, records: AnyRecords, options?: ConditionOptions): PlannedWrite {
+    if (options !== undefined) requireKnown(options, CONDITION_OPTIONS);
     return planAppend(topic.#partitions, withOwnBytes(topic.#codec), records, options);
   }
 
-  static planCheck(topic: TopicHandle, key: string, options: CheckOptions): PartitionCondition {
+  static planCheck(topic: TopicHandle, key: string, options: CheckOptions): KeyCondition {
     if (options?.ifLastOffset === undefined) {
       throw new UsageError("check: give { ifLastOffset } with the offset of the key's record, or null if it has none");
     }
     requireKnown<object>(options, { partition: null, ifLastOffset: null });
     requireCount("ifLastOffset", options.ifLastOffset ?? 0);
     const search = new SearchKey(encodeText("the key", key), key);
-    return new LastOffsetCondition(topic.#partitions, options.partition, search, options.ifLastOffset);
+    return keyCondition(topic.#partitions, options.partition, search, options.ifLastOffset);
   }
 
   get partitionCount(): number {
@@ -70,98 +73,108 @@ export class TopicHandle {
   }
 
   append(records: AnyRecords, options?: TopicAppendOptions): Promise<RecordAddress | RecordAddress[]> {
-    const { session } = this.#partitions;
-    const written = session.write(() => {
-      const plan = planAppend(this.#partitions, this.#codec, records, options);
-      const batches = planBatches(plan.records, session.engine.machine.clock.wallMs());
-      return { batches, conditions: plan.conditions, saves: [], deletions: plan.deletions };
-    });
+    const written = this.#partitions.session.write(() => {
+      if (options !== undefined) requireKnown(options, APPEND_OPTIONS);
+      return planAppend(this.#partitions, this.#codec, records, options);
+    }, options);
     return Array.isArray(records) ? written : written.then(first);
   }
 
-  async get(key: string, options: PartitionOption = NO_OPTIONS): Promise<TopicRecord<unknown> | null> {
-    this.#partitions.session.requireOpen();
-    if (options !== NO_OPTIONS) requireKnown(options, PARTITION_OPTION);
+  async get(key: string, options: PartitionOption & SignalOption = NO_OPTIONS): Promise<AnyRecord | null> {
+    const { session } = this.#partitions;
+    session.requireOpen();
+    if (options !== NO_OPTIONS) requireKnown(options, PARTITION_OPTIONS);
+    const signal = liveSignal(options.signal);
     const search = new SearchKey(encodeText("the key", key), key);
-    this.#partitions.refresh();
-    let target = this.#partitions.ofKey(search.bytes, options.partition);
-    const { all, session } = this.#partitions;
-    if (options.partition === undefined && all.length > 1) {
-      const latest = latestOf(search, await holdersOf(search, all).catch(session.rethrow), target);
-      if (latest === null || latest.location.isTombstone) return null;
-      ({ target } = latest);
-    } else target.refresh();
-    const found = target.withIndex((index) => index.latest(search, this.#codec.parse !== undefined));
-    const record = found instanceof Promise ? await found.catch(session.rethrow) : found;
-    return record === null ? null : decodeRecord(this.name, target.partition.index, record, this.#codec, key);
+    this.#partitions.stored.refresh();
+    const wantsText = this.#codec.parse !== undefined;
+    try {
+      if (options.partition !== undefined || this.#partitions.all.length === 1) {
+        const target = this.#partitions.at(options.partition);
+        target.refresh();
+        const found = target.latest(search, wantsText);
+        const record = found instanceof Promise ? await untilAborted(found, signal) : found;
+        // A server tells of new partitions with its response.
+        if (options.partition !== undefined || this.#partitions.all.length === 1) {
+          return record && decodeRecord(this.name, target.index, record, this.#codec, key);
+        }
+      }
+      return await untilAborted(this.#search(search, key), signal);
+    } catch (error) {
+      return session.rethrow(error);
+    }
   }
 
   keys(options: KeysOptions = {}): AsyncGenerator<string, void, undefined> {
     return listKeys(this.#partitions, options);
   }
 
-  entries(options: KeysOptions = {}): AsyncGenerator<TopicRecord<unknown>, void, undefined> {
+  entries(options: KeysOptions = {}): AsyncGenerator<AnyRecord, void, undefined> {
     return listEntries(this.#partitions, this.#codec, options);
   }
 
-  read(options: AnyReadOptions = {}): AsyncGenerator<TopicRecord<unknown>, void, undefined> {
+  read(options: AnyReadOptions = {}): AsyncGenerator<AnyRecord, void, undefined> {
     return new TopicReader(this.#partitions, this.#codec, options, false).records();
   }
 
-  follow(options: AnyReadOptions = {}): AsyncGenerator<TopicRecord<unknown>, void, undefined> {
+  follow(options: AnyReadOptions = {}): AsyncGenerator<AnyRecord, void, undefined> {
     return new TopicReader(this.#partitions, this.#codec, options, true).records();
   }
 
-  readMany(options: AnyReadOptions = {}): AsyncGenerator<TopicRecord<unknown>[], void, undefined> {
+  readMany(options: AnyReadOptions = {}): AsyncGenerator<AnyRecord[], void, undefined> {
     return new TopicReader(this.#partitions, this.#codec, options, false).arrays();
   }
 
-  followMany(options: AnyReadOptions = {}): AsyncGenerator<TopicRecord<unknown>[], void, undefined> {
+  followMany(options: AnyReadOptions = {}): AsyncGenerator<AnyRecord[], void, undefined> {
     return new TopicReader(this.#partitions, this.#codec, options, true).arrays();
   }
 
-  startOffset(partition?: number): number {
-    return this.#refreshed(partition).log.logStartOffset;
+  startOffset(partition?: number, options?: SignalOption): Soon<number> {
+    return this.#offsetOf(partition, options, ({ startOffset }) => startOffset);
   }
 
-  endOffset(partition?: number): number {
-    return this.#refreshed(partition).lastStableOffset;
+  endOffset(partition?: number, options?: SignalOption): Soon<number> {
+    return this.#offsetOf(partition, options, ({ stableOffset }) => stableOffset);
   }
 
-  position(name: string): Promise<StoredPosition> {
-    return this.#partitions.session.run(() => StoredPosition.load(this.#partitions, name));
+  position(name: string, options?: SignalOption): Promise<StoredPosition> {
+    return this.#partitions.session.run(() => StoredPosition.load(this.#partitions, name), options);
   }
 
-  deleteBefore(offset: number, options: PartitionOption = {}): Promise<void> {
+  deleteBefore(offset: number, options: PartitionOption & SignalOption = {}): Promise<void> {
     const { session } = this.#partitions;
-    return session.run(async () => {
-      requireKnown(options, PARTITION_OPTION);
-      const { store } = session.owner;
-      const { partition } = owned(this.#partitions.at(options.partition));
-      await withReserve(store, () => deleteRecords(store, partition, offset));
-    });
+    const remove = (): Promise<void> => {
+      session.backend.requireWritable();
+      const target = this.#partitions.at(options.partition);
+      if (Number.isSafeInteger(offset) && offset >= 0) return target.deleteBefore(offset);
+      throw new UsageError(`deleteBefore ${String(offset)}: give an offset, from 0`);
+    };
+    return session.run(remove, options, PARTITION_OPTIONS);
   }
 
-  cleanUp(): Promise<void> {
-    const { session } = this.#partitions;
-    return session.run(async () => {
-      const { reclaimer, store } = session.owner;
-      spendReserveIfFull(store);
-      for (const target of this.#partitions.all) await cleanUp(store, reclaimer, owned(target));
-    });
+  cleanUp(options?: SignalOption): Promise<void> {
+    return this.#partitions.session.run(() => this.#partitions.stored.cleanUp(), options);
   }
 
-  dropIndex(): Promise<void> {
-    return this.#partitions.session.run(async () => {
-      spendReserveIfFull(this.#partitions.session.owner.store);
-      for (const target of this.#partitions.all) await target.dropIndex();
-    });
+  dropIndex(options?: SignalOption): Promise<void> {
+    return this.#partitions.session.run(() => this.#partitions.stored.dropIndex(), options);
   }
 
-  #refreshed(index: number | undefined): SourcePartition {
-    const { partition } = this.#partitions.at(index);
-    partition.refresh?.();
-    return partition;
+  /** `get` in all partitions. */
+  async #search(search: SearchKey, key: string): Promise<AnyRecord | null> {
+    const holders = await holdersOf(search, this.#partitions.stored, true);
+    const latest = latestOf(search, holders, this.#partitions.ofKey(search.bytes, undefined));
+    if (latest === null || latest.location.isTombstone) return null;
+    const { location, target } = latest;
+    const record = await target.recordOf([search.binary, location], this.#codec.parse !== undefined, []);
+    return record && decodeRecord(this.name, target.index, record, this.#codec, key);
+  }
+
+  #offsetOf(index: number | undefined, options: SignalOption | undefined, pick: (of: Target) => number): Soon<number> {
+    return this.#partitions.session.ask(() => {
+      const target = this.#partitions.at(index);
+      return andThen(this.#partitions.stored.refreshOffsets([target]), () => pick(target));
+    }, options);
   }
 }
 

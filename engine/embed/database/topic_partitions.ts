@@ -1,51 +1,31 @@
 import { partitionOfKey } from "../../cluster/client/partitioner.ts";
-import type { MetadataImage, TopicImage } from "../../cluster/metadata/image.ts";
-import type { Uuid } from "../../core/base/uuid.ts";
-import { ErrorCode } from "../../core/model/error_code.ts";
-import { KafkaError, UsageError } from "../../core/model/errors.ts";
-import type { OpenPartition } from "./open_partition.ts";
+import { UsageError } from "../../core/model/errors.ts";
+import type { KeyHolder } from "../../database/key_lookup.ts";
+import type { SearchKey } from "../../database/keys/index_part.ts";
+import type { Stop } from "../../io/async/wait.ts";
+import type { BackendTopic, Target } from "./backend.ts";
 import type { Session } from "./session.ts";
 
 /** The partitions of one topic as the metadata has them now, and the routing of keys to them. */
 export class TopicPartitions {
   readonly session: Session;
+  readonly stored: BackendTopic;
   readonly name: string;
-  readonly id: Uuid;
-  #all: readonly OpenPartition[];
-  #image: MetadataImage | null = null;
   #nextWithoutKey = 0;
 
-  constructor(session: Session, { id, name }: TopicImage, all: readonly OpenPartition[]) {
+  constructor(session: Session, stored: BackendTopic) {
     this.session = session;
-    this.name = name;
-    this.id = id;
-    this.#all = all;
+    this.stored = stored;
+    this.name = stored.name;
   }
 
   /** Throws KafkaError if the topic has been deleted. */
-  get all(): readonly OpenPartition[] {
-    const { engine } = this.session;
-    const { image } = engine;
-    if (image === this.#image) return this.#all;
-    const topic = image.topicById(this.id);
-    if (topic === undefined)
-      throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${this.name} was deleted`);
-    engine.requireWhole?.(topic);
-    // A broker may have added partitions.
-    for (let index = this.#all.length; index < topic.partitions.length; index++) {
-      this.#all = [...this.#all, engine.openPartition(topic, index)];
-    }
-    this.#image = image;
-    return this.#all;
-  }
-
-  /** Each read begins with this, because another process may have changed the metadata. */
-  refresh(): void {
-    this.session.engine.currentImage();
+  get all(): readonly Target[] {
+    return this.stored.all;
   }
 
   /** `index` may be left out if the topic has one partition. */
-  at(index: number | undefined): OpenPartition {
+  at(index: number | undefined): Target {
     const { all } = this;
     const found = index === undefined ? all.length === 1 && all[0] : Number.isInteger(index) && all[index];
     if (found) return found;
@@ -54,14 +34,41 @@ export class TopicPartitions {
     throw new UsageError(`topic ${this.name} has partitions 0 to ${all.length - 1}: ${advice}`);
   }
 
-  ofKey(key: Uint8Array, index: number | undefined): OpenPartition {
+  ofKey(key: Uint8Array, index: number | undefined): Target {
     if (index !== undefined) return this.at(index);
     const { all } = this;
     return all[all.length === 1 ? 0 : partitionOfKey(key, all.length)]!;
   }
 
+  /** One partition or all, including any that turn out to be new, with their `stableEnds`. */
+  async withEnds(
+    only: Target | null,
+    stop: Stop | undefined,
+    isNeeded = true,
+  ): Promise<{ readonly targets: readonly Target[]; readonly ends: number[] }> {
+    for (;;) {
+      const targets = only === null ? this.all : [only];
+      const ends = await this.stored.stableEnds(targets, stop, isNeeded);
+      if (only !== null || this.all.length === targets.length) return { targets, ends };
+    }
+  }
+
   /** Each append takes the next partition, so that its records without a key form one batch. */
-  nextWithoutKey(index: number | undefined): OpenPartition {
+  nextWithoutKey(index: number | undefined): Target {
     return this.at(index ?? this.#nextWithoutKey++ % this.all.length);
   }
+}
+
+/** The partitions that have a committed record of the key, including any that the search itself finds to be new. */
+export async function holdersOf(
+  key: SearchKey,
+  topic: Pick<BackendTopic, "all">,
+  withRecords = false,
+): Promise<KeyHolder<Target>[]> {
+  const { all } = topic;
+  for (const target of all) target.refresh();
+  const found = all.map((target) => target.locate(key, withRecords));
+  const locations = await Promise.all(found);
+  if (topic.all.length > all.length) return holdersOf(key, topic, withRecords);
+  return locations.flatMap((location, at) => (location === null ? [] : { target: all[at]!, location }));
 }

@@ -1,4 +1,4 @@
-import type { ConfigValues } from "../options.ts";
+import type { ConfigValues } from "../../database/options.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { ErrorCode } from "../../core/model/error_code.ts";
 

@@ -1,5 +1,5 @@
 import { isJsonObject } from "../../core/base/json_object.ts";
-import { requireKnown } from "../options.ts";
+import { requireKnown } from "../../database/options.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type { ErrorName, FaultOptions, LostAnswerOptions, RecordsOptions } from "./api.ts";
 import type { TestBroker, TestRecord, TestTopics, WaitForCommitOptions, WaitForRecordsOptions } from "./api.ts";

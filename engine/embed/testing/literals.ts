@@ -1,7 +1,7 @@
 /** Converts the topic and record literals of tests to engine types. Invalid input throws UsageError. */
 import { isJsonObject } from "../../core/base/json_object.ts";
 import { partitionOfKey } from "../../cluster/client/partitioner.ts";
-import { configTexts, requireKnown } from "../options.ts";
+import { configTexts, requireKnown } from "../../database/options.ts";
 import { toRecordInput } from "../record.ts";
 import type { TopicRequest } from "../../cluster/metadata/plans/plan_topics.ts";
 import { UsageError } from "../../core/model/errors.ts";

@@ -1,7 +1,7 @@
 import { SERVED_APIS } from "../../server/kafka/apis.ts";
 import { Call, MessageReply } from "../../server/kafka/call.ts";
 import type { Reply, ServedApi } from "../../server/kafka/call.ts";
-import { requireKnown, requireOneOf } from "../options.ts";
+import { requireKnown, requireOneOf } from "../../database/options.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { produceRequest, produceResponse } from "../../core/wire/api/00_produce.ts";

@@ -1,7 +1,7 @@
 import { prepareRuntime } from "../../io/runtime/prepare.ts";
 import { requireBun } from "../bun_version.ts";
 import { systemMachine } from "../machine.ts";
-import { requireKnown, requireOneOf } from "../options.ts";
+import { requireKnown, requireOneOf } from "../../database/options.ts";
 import { ignore } from "../../io/async/wait.ts";
 import type { Broker } from "../../server/kafka/broker.ts";
 import { pause } from "../../io/clock.ts";

@@ -1,5 +1,25 @@
 import type { Clock } from "../clock.ts";
 
+/** Tells long work that its caller has given up. Unlike a signal, it is only polled. */
+export type Stop = Pick<AbortSignal, "aborted">;
+
+/** Ends work whose Stop is aborted. Whoever has set the Stop knows the reason. */
+export class Stopped extends Error {}
+
+/** Settles like `work`, or with what `onAbort` returns once the signal is aborted. That does not cancel the work. */
+export function untilAborted<Result>(
+  work: Promise<Result>,
+  signal: AbortSignal | undefined,
+  onAbort = (): unknown => signal!.reason,
+): Promise<Result> {
+  if (signal === undefined) return work;
+  const aborted = Promise.withResolvers<never>();
+  const abort = (): void => aborted.reject(onAbort());
+  if (signal.aborted) abort();
+  else signal.addEventListener("abort", abort);
+  return Promise.race([aborted.promise, work]).finally(() => signal.removeEventListener("abort", abort));
+}
+
 /** Nothing interrupts this sleep, so a component that can be stopped uses `Lifetime.sleep` instead. */
 export function sleep(clock: Clock, ms: number): Promise<void> {
   return new Promise((resolve) => clock.after(ms, resolve));

@@ -52,7 +52,7 @@ export function handlersFor(options: ListenOptions, native: Native, leaving: Lea
 
 type SocketOf = (bun: BunSocket<undefined>) => PortableSocket | undefined;
 
-function eventsOf(socketOf: SocketOf): BunHandlers<undefined> {
+export function eventsOf(socketOf: SocketOf): BunHandlers<undefined> {
   return {
     data: (bun, bytes) => socketOf(bun)?.received(bytes),
     drain: (bun) => socketOf(bun)?.handler?.onWritable(),

@@ -2,11 +2,17 @@ import type { TcpEvents, TcpStream } from "../tcp_stream.ts";
 
 export { lookup } from "./name_lookup.ts";
 
-export async function connectAddress(address: string, port: number, events: TcpEvents): Promise<TcpStream> {
+export function connectAddress(address: string, port: number, events: TcpEvents): Promise<TcpStream> {
+  return connectTo({ hostname: address, port }, events);
+}
+
+export async function connectTo(
+  peer: { readonly hostname: string; readonly port: number } | { readonly unix: string },
+  events: TcpEvents,
+): Promise<TcpStream> {
   const stream = new BunTcpStream(events);
   await Bun.connect({
-    hostname: address,
-    port,
+    ...(peer as { readonly unix: string }),
     socket: {
       open: (socket) => stream.opened(socket),
       data: (_socket, bytes) => events.onData(bytes),
@@ -74,6 +80,10 @@ export class BunTcpStream implements TcpStream {
     const waiters = this.#drainWaiters;
     this.#drainWaiters = [];
     for (const wake of waiters) wake();
+  }
+
+  unref(): void {
+    this.#socket?.unref();
   }
 
   close(): void {

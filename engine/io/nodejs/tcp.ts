@@ -21,14 +21,14 @@ export function connected(host: string, port: number): Promise<Socket> {
 
 export class NodeTcpStream implements TcpStream {
   readonly #socket: Socket;
-  readonly #plain: Socket;
+  readonly #plain: Socket | null;
   readonly #events: TcpEvents;
   #pendingBytes = 0;
   #hasEnded = false;
   #drainWaiters: (() => void)[] = [];
 
-  /** `plain` is `socket` itself, or the one under its TLS. */
-  constructor(socket: Socket, plain: Socket, events: TcpEvents) {
+  /** `plain` is `socket` itself, or the one under its TLS. Null for a local socket, which has no reset. */
+  constructor(socket: Socket, plain: Socket | null, events: TcpEvents) {
     this.#socket = socket;
     this.#plain = plain;
     this.#events = events;
@@ -56,6 +56,10 @@ export class NodeTcpStream implements TcpStream {
     });
   }
 
+  unref(): void {
+    this.#socket.unref();
+  }
+
   close(): void {
     if (this.#hasEnded) return;
     // A peer that reads no more must not keep the process alive.
@@ -65,7 +69,8 @@ export class NodeTcpStream implements TcpStream {
 
   reset(): void {
     if (this.#hasEnded) return;
-    this.#plain.resetAndDestroy();
+    if (this.#plain === null) this.#socket.destroy();
+    else this.#plain.resetAndDestroy();
     this.#end(null);
   }
 

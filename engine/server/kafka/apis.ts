@@ -105,12 +105,15 @@ export const SERVED_APIS: readonly ServedApi[] = [
     require("./handlers/streams_group_topology_description_update.ts")),
 ];
 
-/** What Millrace's brokers serve to each other and to its commands besides. No client is told of it. */
+/** What Millrace's brokers serve to each other, its commands and its library. No Kafka client is told of it. */
 export const OWN_SERVED_APIS: readonly ServedApi[] = [
   { ...lazy("RegistryForward", () => require("./handlers/registry_forward.ts")), isPipelined: true },
   lazy("ReplicaDigests", () => require("./handlers/replica_digests.ts")),
   { ...lazy("ReplicaStream", () => require("./handlers/replica_stream.ts")), isPipelined: true },
   lazy("SealedSegments", () => require("./handlers/sealed_segments.ts")),
+  { ...lazy("KeyLookup", () => require("./handlers/database.ts")), isPipelined: true },
+  { ...lazy("DatabaseWrite", () => require("./handlers/database.ts")), isPipelined: true },
+  lazy("MaintainPartition", () => require("./handlers/database.ts")),
 ];
 
 /** `load` gives the module that exports the handler. */

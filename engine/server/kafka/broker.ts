@@ -23,6 +23,7 @@ import type { Access, Call, Quotas, ServedApi, Services } from "./call.ts";
 import { Coordinators } from "./coordinators.ts";
 import type { Health } from "../net/health.ts";
 import { RequestTimes } from "./request_times.ts";
+import type { DatabaseService } from "./database_service.ts";
 import { DeletedTopics } from "./deleted_topics.ts";
 import { FetchSessionCache } from "./fetch_session.ts";
 import type { KafkaConnection } from "./kafka_connection.ts";
@@ -61,6 +62,8 @@ export interface BrokerOptions {
   readonly apis?: readonly ServedApi[];
   /** Absent: this broker has no schema registry. */
   readonly makeRegistry?: (broker: Broker) => RegistryService;
+  /** Called for the first request that needs it. */
+  readonly makeDatabase: (broker: Broker) => DatabaseService<Call>;
 }
 
 /** One address that the broker serves. */
@@ -98,6 +101,7 @@ export class Broker implements Services {
   });
   readonly deletedTopics: DeletedTopics<Call>;
   readonly apis: readonly ServedApi[];
+  readonly ownApis = OWN_SERVED_APIS;
   readonly scratch = new Uint8Array(FETCH_GATHER_BYTES_MAX);
   readonly access: Access | null;
   parkedPartitions = 0;
@@ -113,6 +117,8 @@ export class Broker implements Services {
   readonly #stopWatching: Cancel;
   readonly #makeRegistry: BrokerOptions["makeRegistry"];
   #registry: RegistryService | null = null;
+  readonly #makeDatabase: BrokerOptions["makeDatabase"];
+  #database: DatabaseService<Call> | null = null;
   #stopped: Promise<void> | null = null;
 
   private constructor(store: Store, options: BrokerOptions, settings: ListenerSettings) {
@@ -123,6 +129,7 @@ export class Broker implements Services {
     this.random = options.random;
     this.codecs = options.codecs;
     this.#makeRegistry = options.makeRegistry;
+    this.#makeDatabase = options.makeDatabase;
     this.logger = GatheringLogger.over(options.logger, this.clock);
     const { clock, logger } = this;
     const { config } = store;
@@ -279,7 +286,9 @@ export class Broker implements Services {
     this.#coordinators.stop();
     this.#registry?.stop();
     this.deletedTopics.stop();
+    this.#database?.stop();
     await this.#server.stop(STOP_ANSWERS_MS_MAX);
+    await this.#database?.close();
     for (const queue of this.writes.all) queue.stop();
     this.#stopWatching();
     this.sessions.close();
@@ -343,6 +352,10 @@ export class Broker implements Services {
 
   get shares(): Shares {
     return this.#coordinators.shares;
+  }
+
+  get database(): DatabaseService<Call> {
+    return (this.#database ??= this.#makeDatabase(this));
   }
 
   /** A broker without a registry port loads the registry too, when it must serve another's requests or validate ids. */

@@ -26,6 +26,7 @@ import { WireError } from "../../core/wire/wire_error.ts";
 import type { Writer } from "../../core/wire/writer.ts";
 import type { Exchange, Expiry } from "../net/exchange.ts";
 import type { Authorizer, Rights } from "../security/authorizer.ts";
+import type { DatabaseService } from "./database_service.ts";
 import type { DeletedTopics } from "./deleted_topics.ts";
 import type { FetchSessionCache } from "./fetch_session.ts";
 import { refusalIn } from "./refusal_lines.ts";
@@ -51,6 +52,8 @@ export interface NodeServices {
   readonly sweptAt: MonotonicMs;
   /** What ApiVersions tells. */
   readonly apis: readonly ListedApi[];
+  /** What it tells only to Millrace's library. Absent on a controller. */
+  readonly ownApis?: readonly ListedApi[];
   /** Null: everybody may do everything. */
   readonly access: Access | null;
   /** Null: no client has a quota. */
@@ -83,6 +86,7 @@ export interface Services extends NodeServices {
   readonly shares: Shares;
   /** Null: neither this node nor its cluster runs a schema registry. */
   readonly registry: RegistryService | null;
+  readonly database: DatabaseService<Call>;
   /** For records on their way from the page cache into an answer; used within one call. */
   readonly scratch: Uint8Array;
   /** Absent: this node is one of several already, or cannot become one. */

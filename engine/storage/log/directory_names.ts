@@ -120,10 +120,13 @@ export const CRASH_NOTE_FILE = "millrace.epoch";
 /** See cluster/store/witness_notes.ts. Kafka ignores a file of this name. */
 export const WITNESS_NOTE_FILE = "millrace.fsynced";
 
-/** Begins the names of a key index's files in a partition's directory: see embed/database/keys/index_files.ts. */
+/** Begins the names of a key index's files in a partition's directory: see database/keys/index_files.ts. */
 export const KEY_INDEX_FILE = "millrace.keys";
 
-/** See embed/database/space/reserve.ts. Kafka ignores a file of this name. */
+/** See io/runtime/directory_socket.ts. Kafka ignores a file of this name. */
+export const SOCKET_FILE = "millrace.socket";
+
+/** See database/space/reserve.ts. Kafka ignores a file of this name. */
 export const RESERVE_FILE = "millrace.reserve";
 
 /** See storage/directory/volume_trial.ts. A crash can leave it behind, empty. Kafka ignores it. */

@@ -288,6 +288,15 @@ export class Partition {
     return this.#role.kind === "leading" ? this.#role.leadership : null;
   }
 
+  /** While this node leads: the other replicas that a clean election could choose. */
+  get electableReplicas(): number[] {
+    if (this.#role.kind !== "leading") return [];
+    const { leadership, options } = this.#role;
+    const isElectable = (id: number): boolean =>
+      leadership.counts(id) || options.eligibleLeaderReplicas?.includes(id) === true;
+    return leadership.replicas.filter((id) => id !== options.nodeId && isElectable(id));
+  }
+
   /** What one replica alone had stored was committed; of several, only what was known to be. */
   #share(recalled: Offset | null): Offset {
     if (this.#sharedHighWatermark === null) {

@@ -1,28 +1,17 @@
 import type { Cluster, TopicPlace } from "../../cluster/client/cluster.ts";
-import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
-import { findErrorMessage } from "../../cluster/client/error_message.ts";
-import { TopicLeaders } from "./topic_leaders.ts";
-import { pause } from "../../io/clock.ts";
+import { Operations } from "./operations.ts";
+import { Producer, encodeBatch, produceBatch } from "./producer.ts";
+import type { Encoding } from "./producer.ts";
+import { TopicRoutes } from "./routes.ts";
 import type { Clock } from "../../io/clock.ts";
-import type { Codecs } from "../../core/model/compression.ts";
-import { Codec } from "../../core/model/compression.ts";
-import { ErrorCode, isRetriable } from "../../core/model/error_code.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
-import {
-  BATCH_HEADER_BYTES,
-  NO_PRODUCER_EPOCH,
-  NO_PRODUCER_ID,
-  NO_SEQUENCE,
-} from "../../core/model/record_batch.ts";
-import { encodeRecords, sealBatch, sizeOfRecord } from "../../core/model/records.ts";
-import type { Crc32c, RecordInput } from "../../core/model/records.ts";
-import { produceRequest, produceResponse } from "../../core/wire/api/00_produce.ts";
-import { initProducerIdRequest, initProducerIdResponse } from "../../core/wire/api/22_init_producer_id.ts";
+import { BATCH_HEADER_BYTES } from "../../core/model/record_batch.ts";
+import { sizeOfRecord } from "../../core/model/records.ts";
+import type { RecordInput } from "../../core/model/records.ts";
+import { UnknownOutcomeError } from "../../core/model/unknown_outcome.ts";
 
-export interface BatchSenderOptions {
-  readonly codecs: Codecs;
-  readonly codec: Codec;
-  readonly crc32c: Crc32c;
+export interface BatchSenderOptions extends Encoding {
   /** 0: no answer; 1: the leader has it; -1: all in-sync replicas have it. */
   readonly acks: 0 | 1 | -1;
   /** No batch of several records is larger before compression; a larger record goes alone. */
@@ -44,12 +33,6 @@ interface Filling extends Batch {
   bytes: number;
 }
 
-/** By which the broker knows a batch that it gets twice (KIP-98). */
-interface Producer {
-  readonly id: number;
-  readonly epoch: number;
-}
-
 /** A record that the topic does not take, not even alone. */
 export class RecordTooLarge extends KafkaError {
   /** Among all that were added, from 0. */
@@ -66,8 +49,6 @@ const IN_FLIGHT_MAX = 5;
 const TIMEOUT_MS = 30_000;
 /** For so long a batch is tried again: Kafka's delivery.timeout.ms. */
 const DELIVERY_MS_MAX = 120_000;
-const RETRY_PAUSE_MS = 100;
-const SEQUENCE_END = 2 ** 31;
 
 /**
  * After so many bytes every batch goes out, full or not: a record that waits for a batch that fills
@@ -86,18 +67,15 @@ const GATHERED_BYTES_MAX = 16 * 1024 * 1024;
  */
 export class BatchSender {
   readonly #cluster: Cluster;
-  readonly #topic: TopicPlace;
-  readonly #leaders: TopicLeaders;
+  readonly #routes: TopicRoutes;
+  readonly #operations: Operations;
+  readonly #producer: Producer;
   readonly #options: BatchSenderOptions;
   readonly #filling = new Map<number, Filling>();
   /** By partition. */
   readonly #underWay = new Map<number, Promise<void>>();
-  /** By partition: of the next record. */
-  readonly #sequences = new Map<number, number>();
   /** Filling, under way, or given up. */
   readonly #unacknowledged = new Set<Batch>();
-  #producer: Promise<Producer | null> | null = null;
-  #isInTrouble = false;
   #failure: unknown = null;
   readonly #failed = Promise.withResolvers<never>();
   /** Since everything was sent last. */
@@ -108,8 +86,9 @@ export class BatchSender {
 
   constructor(cluster: Cluster, topic: TopicPlace, options: BatchSenderOptions) {
     this.#cluster = cluster;
-    this.#topic = topic;
-    this.#leaders = new TopicLeaders(cluster, topic);
+    this.#routes = new TopicRoutes(cluster, options.clock, topic);
+    this.#operations = new Operations({ ...options, cluster, timeoutMs: DELIVERY_MS_MAX });
+    this.#producer = new Producer(options.crc32c);
     this.#options = options;
     this.#failed.promise.catch(() => {}); // for those who wait; all others meet it at the next call
   }
@@ -187,15 +166,11 @@ export class BatchSender {
     const batch = this.#filling.get(partition);
     this.#filling.delete(partition);
     if (batch === undefined) return;
-    this.#producer ??= this.#options.acks === -1 ? this.#becomeProducer() : Promise.resolve(null);
-    const producer = await this.#producer;
-    const sequence = this.#sequences.get(partition) ?? 0;
-    this.#sequences.set(partition, (sequence + batch.records.length) % SEQUENCE_END);
-    const bytes = this.#encode(batch.records, producer, sequence); // while the one before is under way
+    const bytes = this.#encode(batch.records); // while the one before is under way
     await this.#underWay.get(partition);
     while (this.#underWay.size >= IN_FLIGHT_MAX) await Promise.race(this.#underWay.values());
     this.#throwFailure();
-    const sent = this.#deliver(batch, producer, sequence, bytes)
+    const sent = this.#deliver(batch, bytes)
       .catch((error: unknown) => {
         this.#failure ??= error;
         this.#failed.reject(error);
@@ -205,16 +180,10 @@ export class BatchSender {
   }
 
   /** Nothing of a batch that is too large was stored: its halves are tried, one after the other. */
-  async #deliver(
-    batch: Batch,
-    producer: Producer | null,
-    sequence: number,
-    bytes = this.#encode(batch.records, producer, sequence),
-  ): Promise<void> {
+  async #deliver(batch: Batch, bytes = this.#encode(batch.records)): Promise<void> {
     const { partition, places, records } = batch;
     try {
-      if (producer === null) await this.#request(partition, bytes);
-      else await this.#untilSent(() => this.#request(partition, bytes));
+      await this.#request(partition, bytes);
     } catch (error) {
       if (!isTooLarge(error)) throw error;
       if (records.length === 1) throw new RecordTooLarge(places[0]!, error);
@@ -222,79 +191,27 @@ export class BatchSender {
       const [first, second] = [partOf(batch, 0, middle), partOf(batch, middle)];
       this.#unacknowledged.delete(batch);
       this.#unacknowledged.add(first).add(second);
-      await this.#deliver(first, producer, sequence);
-      await this.#deliver(second, producer, (sequence + middle) % SEQUENCE_END);
+      await this.#deliver(first);
+      await this.#deliver(second);
       return;
     }
     this.#unacknowledged.delete(batch);
     this.acknowledged += records.length;
   }
 
-  async #becomeProducer(): Promise<Producer> {
-    const call = { request: initProducerIdRequest, response: initProducerIdResponse };
-    const value = { transactionalId: null, transactionTimeoutMs: TIMEOUT_MS };
-    return this.#untilSent(async () => {
-      const { errorCode, producerEpoch, producerId } = await this.#cluster.any(call, value);
-      if (errorCode === ErrorCode.NONE) return { id: producerId, epoch: producerEpoch };
-      throw new KafkaError(errorCode as ErrorCode, findErrorMessage(errorCode));
-    });
+  #encode(records: readonly RecordInput[]): Uint8Array {
+    return encodeBatch(records, this.#options.clock.wallMs(), this.#options);
   }
 
-  async #untilSent<Result>(send: () => Promise<Result>): Promise<Result> {
-    const { clock } = this.#options;
-    const endsAt = clock.monotonicMs() + DELIVERY_MS_MAX;
-    for (;;) {
-      try {
-        const result = await send();
-        this.#isInTrouble = false;
-        return result;
-      } catch (error) {
-        if (!isPassing(error) || this.#failure !== null || clock.monotonicMs() > endsAt) throw error;
-        if (!this.#isInTrouble) this.#options.onTrouble?.(error);
-        this.#isInTrouble = true;
-        await pause(RETRY_PAUSE_MS);
-        await this.#leaders.renew();
-      }
-    }
-  }
-
-  #encode(records: readonly RecordInput[], producer: Producer | null, sequence: number): Uint8Array {
-    const { clock, codec, codecs, crc32c } = this.#options;
-    const region = encodeRecords(records, clock.wallMs());
-    const packed = codecs.compressNow(codec, region.bytes);
-    // As librdkafka: compression that does not help is left off.
-    const helps = codec !== Codec.none && packed.length < region.bytes.length;
-    return sealBatch(region, {
-      packed: helps ? packed : region.bytes,
-      attributes: helps ? codec : Codec.none,
-      producerId: producer?.id ?? NO_PRODUCER_ID,
-      producerEpoch: producer?.epoch ?? NO_PRODUCER_EPOCH,
-      baseSequence: producer === null ? NO_SEQUENCE : sequence,
-    }, crc32c);
-  }
-
-  async #request(partition: number, bytes: Uint8Array): Promise<void> {
-    const { acks } = this.#options;
-    const client = await this.#cluster.broker(this.#leaders.of(partition));
-    const value = {
-      acks,
-      timeoutMs: TIMEOUT_MS,
-      topicData: [{
-        name: this.#topic.name,
-        topicId: this.#topic.id,
-        partitionData: [{ index: partition, records: bytes }],
-      }],
-    };
-    if (acks === 0) {
-      client.tell(produceRequest, value);
-      await client.drained();
-    } else {
-      const answer = await client.call({ request: produceRequest, response: produceResponse }, value);
-      const result = answer.responses[0]!.partitionResponses[0]!;
-      if (result.errorCode !== ErrorCode.NONE && result.errorCode !== ErrorCode.DUPLICATE_SEQUENCE_NUMBER) {
-        const reason = result.errorMessage ?? findErrorMessage(result.errorCode);
-        throw new KafkaError(result.errorCode as ErrorCode, `${this.#topic.name} ${partition}: ${reason}`);
-      }
+  async #request(partition: number, bytes: Uint8Array): Promise<number> {
+    const [{ acks }, route] = [this.#options, this.#routes.partitions[partition]!];
+    const once = { acks, timeoutMs: TIMEOUT_MS };
+    if (acks !== -1) return produceBatch(await this.#cluster.broker(route.nodeId), route, bytes, once);
+    try {
+      return await this.#operations.run((operation) => this.#producer.produce(operation, route, bytes));
+    } catch (error) {
+      // The command tells how many records are acknowledged, and promises nothing about the others.
+      throw error instanceof UnknownOutcomeError ? error.cause : error;
     }
   }
 
@@ -303,12 +220,8 @@ export class BatchSender {
   }
 }
 
-function isPassing(error: unknown): error is Error {
-  return error instanceof ConnectionLost || (error instanceof KafkaError && isRetriable(error.errorCode));
-}
-
 /** Than the topic allows, or than one of its segments. */
-function isTooLarge(error: unknown): error is KafkaError {
+export function isTooLarge(error: unknown): error is KafkaError {
   return error instanceof KafkaError &&
     (error.errorCode === ErrorCode.MESSAGE_TOO_LARGE || error.errorCode === ErrorCode.RECORD_LIST_TOO_LARGE);
 }

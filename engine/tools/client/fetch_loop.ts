@@ -1,20 +1,16 @@
 import type { Cluster, TopicPlace } from "../../cluster/client/cluster.ts";
 import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
-import { findErrorMessage } from "../../cluster/client/error_message.ts";
+import { damaged, fetchPartitions } from "./fetch_partitions.ts";
+import type { FetchedRun } from "./fetch_partitions.ts";
 import { TopicLeaders, saysLeaderMoves } from "./topic_leaders.ts";
-import { AbortedProducers } from "../../core/model/aborted_producers.ts";
-import { UNPACKED_BYTES_MAX, batchesIn, recordsOfBatch } from "../../core/model/batch_run.ts";
-import type { BatchSpan } from "../../core/model/batch_run.ts";
+import { recordsOfBatch } from "../../core/model/batch_run.ts";
 import * as batch from "../../core/model/record_batch.ts";
 import { CompressionError } from "../../core/model/compression.ts";
 import type { Codecs } from "../../core/model/compression.ts";
-import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
-import { startsLegacy, upgradedRun } from "../../io/codecs/legacy_upgrade.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { RecordsError } from "../../core/model/records.ts";
 import type { Crc32c, StoredRecord } from "../../core/model/records.ts";
-import { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
 
 /** Records of one partition, in order. To be iterated once; unpacked as they are. */
 export interface FetchedRecords {
@@ -40,18 +36,8 @@ export interface FetchLoopOptions {
 /** Resolves after a while. Rejects, with the error that it was given, to give up. */
 export type WaitForBroker = (error: ConnectionLost) => Promise<void>;
 
-/** What one answer holds of one partition. */
-interface FetchedBytes {
-  readonly partition: number;
-  readonly bytes: Uint8Array;
-  readonly spans: readonly BatchSpan[];
-  /** A batch may begin before the offset that was asked for. */
-  readonly from: Offset;
-}
-
 /** How long the broker may hold an empty answer back. */
 const WAIT_MS = 500;
-const FETCH_BYTES_MAX = 16 * 1024 * 1024;
 const PARTITION_BYTES_MAX = 4 * 1024 * 1024;
 
 /**
@@ -103,7 +89,7 @@ export class FetchLoop {
   }
 
   /** One fetch at each leader; null when every partition has been read to its end. */
-  #fetchAll(idleMs: number): Promise<FetchedBytes[]> | null {
+  #fetchAll(idleMs: number): Promise<FetchedRun[]> | null {
     if (this.#options.isOver?.() === true) return null;
     const waitMs = Math.min(WAIT_MS, this.#options.idleMs - idleMs);
     const byLeader = new Map<number, number[]>();
@@ -121,7 +107,7 @@ export class FetchLoop {
   }
 
   /** Nothing while a leader is missing: the next round asks whoever leads then. */
-  async #fetchFrom(leader: number, partitions: readonly number[], waitMs: number): Promise<FetchedBytes[]> {
+  async #fetchFrom(leader: number, partitions: readonly number[], waitMs: number): Promise<FetchedRun[]> {
     try {
       return await this.#fetch(leader, partitions, waitMs);
     } catch (error) {
@@ -137,42 +123,20 @@ export class FetchLoop {
     }
   }
 
-  async #fetch(leader: number, partitions: readonly number[], waitMs: number): Promise<FetchedBytes[]> {
+  async #fetch(leader: number, partitions: readonly number[], waitMs: number): Promise<FetchedRun[]> {
     const client = await this.#cluster.broker(leader);
-    const answer = await client.call({ request: fetchRequest, response: fetchResponse }, {
-      maxWaitMs: Math.max(0, Math.ceil(waitMs)),
-      minBytes: 1,
-      maxBytes: FETCH_BYTES_MAX,
-      isolationLevel: this.#options.committedOnly ? 1 : 0,
-      topics: [{
-        topic: this.#topic.name,
-        topicId: this.#topic.id,
-        partitions: partitions.map((partition) => ({
-          partition,
-          fetchOffset: this.#next.get(partition)!,
-          partitionMaxBytes: PARTITION_BYTES_MAX,
-        })),
-      }],
-      forgottenTopicsData: [],
-    });
-    const refusal = refusalOf(answer.errorCode, "fetch");
-    if (refusal !== null) throw refusal;
-    const fetched: FetchedBytes[] = [];
+    const wishes = partitions.map((partition) => ({ topic: this.#topic, partition, from: this.#next.get(partition)! }));
+    const options = { ...this.#options, waitMs, partitionBytes: PARTITION_BYTES_MAX };
+    const fetched: FetchedRun[] = [];
     let moved: KafkaError | null = null;
-    for (const result of answer.responses[0]?.partitions ?? []) {
-      const partition = result.partitionIndex;
-      const where = `${this.#topic.name} ${partition} at ${this.#next.get(partition)}`;
-      const failure = refusalOf(result.errorCode, where);
-      if (failure !== null && !saysLeaderMoves(failure.errorCode)) throw failure;
-      moved ??= failure;
-      if (result.records === null) continue;
-      const aborted = new AbortedProducers(result.abortedTransactions ?? []);
-      const before = this.#next.get(partition)!;
-      const records = startsLegacy(result.records)
-        ? await this.#upgraded(partition, result.records)
-        : result.records;
-      const taken = this.#take(partition, records, aborted);
-      if (this.#next.get(partition)! > before) fetched.push(taken);
+    for (const run of await fetchPartitions(client, wishes, options)) {
+      if (run instanceof KafkaError) {
+        if (!saysLeaderMoves(run.errorCode)) throw run;
+        moved ??= run;
+      } else if (run.next > run.from) {
+        this.#next.set(run.partition, run.next as Offset);
+        fetched.push(run);
+      }
     }
     if (moved === null) this.#leaders.found();
     else if (fetched.length === 0) throw moved;
@@ -180,58 +144,19 @@ export class FetchLoop {
     return fetched;
   }
 
-  async #upgraded(partition: number, stored: Uint8Array): Promise<Uint8Array> {
-    const { codecs, crc32c } = this.#options;
-    try {
-      return (await upgradedRun(stored, { codecs, crc32c, unpackedBytesMax: UNPACKED_BYTES_MAX })).bytes;
-    } catch (error) {
-      if (!(error instanceof RecordsError || error instanceof CompressionError)) throw error;
-      throw this.#damaged(partition, this.#next.get(partition)!, error.message, error);
-    }
-  }
-
-  /** Moves on behind the whole batches in `bytes`, so that the next fetch can start. */
-  #take(partition: number, bytes: Uint8Array, aborted: AbortedProducers): FetchedBytes {
-    const from = this.#next.get(partition)!;
-    const spans: BatchSpan[] = [];
-    let next = from;
-    for (const span of batchesIn(bytes, 0, bytes.length)) {
-      const crc = this.#options.crc32c(bytes, span.start + batch.ATTRIBUTES_AT, span.end);
-      const isWhole = crc === batch.crcOf(bytes, span.start);
-      if (!isWhole) throw this.#damaged(partition, next, "its CRC does not match");
-      const after = batch.nextOffsetOf(bytes, span.start);
-      if (!aborted.covers(bytes, span)) spans.push(span);
-      if (after > next) next = after;
-    }
-    this.#next.set(partition, next);
-    return { partition, bytes, spans, from };
-  }
-
-  *#recordsOf({ partition, bytes, spans, from }: FetchedBytes): Generator<StoredRecord, void, undefined> {
+  *#recordsOf(run: FetchedRun): Generator<StoredRecord, void, undefined> {
+    const { partition, bytes, spans, from } = run;
     const end = this.#options.ends?.get(partition) ?? Number.POSITIVE_INFINITY;
     for (const span of spans) {
       try {
-        for (const record of recordsOfBatch(bytes, span, from, this.#options.codecs)) {
+        for (const record of recordsOfBatch(bytes, span, from as Offset, this.#options.codecs)) {
           if (record.offset >= end) return;
           yield record;
         }
       } catch (error) {
         if (!(error instanceof RecordsError || error instanceof CompressionError)) throw error;
-        throw this.#damaged(partition, batch.baseOffsetOf(bytes, span.start), error.message, error);
+        throw damaged(run, batch.baseOffsetOf(bytes, span.start), error);
       }
     }
   }
-
-  #damaged(partition: number, offset: Offset, reason: string, cause?: unknown): KafkaError {
-    return new KafkaError(
-      ErrorCode.CORRUPT_MESSAGE,
-      `${this.#topic.name} ${partition}: the batch at offset ${offset} arrived damaged: ${reason}`,
-      cause,
-    );
-  }
-}
-
-function refusalOf(code: number, what: string): KafkaError | null {
-  if (code === ErrorCode.NONE) return null;
-  return new KafkaError(code as ErrorCode, `${what}: ${findErrorMessage(code)}`);
 }

@@ -1,12 +1,11 @@
-import { refuseError } from "../../cluster/client/coordinators.ts";
 import { partitionOfKey } from "../../cluster/client/partitioner.ts";
 import { plainBatch } from "../../core/model/records.ts";
 import type { RecordInput, StoredRecord } from "../../core/model/records.ts";
 import { UsageError } from "../../core/model/errors.ts";
-import { produceRequest, produceResponse } from "../../core/wire/api/00_produce.ts";
 import { crc32 } from "../../io/crypto/crc32.ts";
 import { scans } from "../../io/scans.ts";
 import { WRITE_TOPIC } from "../../server/security/needs.ts";
+import { produceBatch } from "../client/producer.ts";
 import { PARTS, framingOf, withEncoded, withoutSchemaHeader, writerOf } from "../client/registry/record_codec.ts";
 import type { Part } from "../client/registry/record_codec.ts";
 import type { RegisteredSchema } from "../client/registry/registry_client.ts";
@@ -29,13 +28,8 @@ export async function produce(context: RequestContext, params: NewMessage): Prom
     context.broker.random.below(partitions.length);
   const records = plainBatch([record], context.clock.wallMs(), scans().crc32c);
   const client = await context.cluster.broker(partitions[index].leader);
-  const { responses } = await client.call(
-    { request: produceRequest, response: produceResponse },
-    { acks: -1, timeoutMs: TIMEOUT_MS, topicData: [{ name, topicId: id, partitionData: [{ index, records }] }] },
-  );
-  const [result] = responses[0].partitionResponses;
-  refuseError(result.errorCode, name, result.errorMessage);
-  return { partition: index, offset: result.baseOffset };
+  const route = { topic: { place: { id, name } }, index };
+  return { partition: index, offset: await produceBatch(client, route, records, { timeoutMs: TIMEOUT_MS }) };
 }
 
 /** Returns null if any partition will do, as it does for an empty key in librdkafka. */

@@ -1,15 +1,12 @@
 import { READ_TOPIC } from "../../server/security/needs.ts";
-import { refuseError } from "../../cluster/client/coordinators.ts";
 import type { TopicImage } from "../../cluster/metadata/image.ts";
-import { AbortedProducers } from "../../core/model/aborted_producers.ts";
 import { batchesIn, packedRecordsOf } from "../../core/model/batch_run.ts";
-import { startsLegacy, upgradedRun } from "../../io/codecs/legacy_upgrade.ts";
 import { ATTRIBUTES_AT, baseOffsetOf, crcOf, nextOffsetOf } from "../../core/model/record_batch.ts";
 import { RecordsError, readRecords } from "../../core/model/records.ts";
 import type { StoredRecord } from "../../core/model/records.ts";
 import { Turn } from "../../io/async/turn.ts";
-import { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
 import { scans } from "../../io/scans.ts";
+import { fetchBytes } from "../client/fetch_partitions.ts";
 import type { Decoding, Part } from "../client/registry/record_codec.ts";
 import type { ApiRequest, Decoding as ShownDecoding, WholeMessage } from "./browser/api.ts";
 import { MessageDecoder } from "./message_decoder.ts";
@@ -47,30 +44,18 @@ const REMOTE_FETCHES_MAX = 20;
 export async function fetchBatches(context: RequestContext, reading: Reading, attempt = 1): Promise<FetchedBatch[]> {
   const { bytesMax, committed, offset, partition, topic } = reading;
   const client = await context.cluster.broker(topic.partitions[partition].leader);
-  const partitions = [{ partition, fetchOffset: offset, partitionMaxBytes: bytesMax }];
-  const response = await client.call(
-    { request: fetchRequest, response: fetchResponse },
-    {
-      maxWaitMs: 0,
-      minBytes: 0,
-      maxBytes: bytesMax,
-      isolationLevel: Number(committed),
-      topics: [{ topic: topic.name, topicId: topic.id, partitions }],
-      forgottenTopicsData: [],
-    },
-  );
-  const result = response.responses.at(0)?.partitions.at(0);
-  refuseError(result?.errorCode ?? response.errorCode, `${topic.name} ${partition} at ${offset}`);
-  if (result?.records == null || result.records.length === 0) {
-    if (response.throttleTimeMs > 0) throw new Refusal("busy", "this user is over a quota: retry in a moment");
-    const end = (committed ? result?.lastStableOffset : result?.highWatermark) ?? -1;
+  const tools = { codecs: context.broker.codecs, crc32c: scans().crc32c, unpackedBytesMax: UNPACKED_BYTES_MAX };
+  const options = { ...tools, committedOnly: committed, waitMs: 0, partitionBytes: bytesMax };
+  const [fetched] = await fetchBytes(client, [{ topic, partition, from: offset }], options);
+  if (fetched instanceof Error) throw fetched;
+  const { aborted, bytes } = fetched;
+  if (bytes.length === 0) {
+    if (fetched.isThrottled) throw new Refusal("busy", "this user is over a quota: retry in a moment");
+    const end = committed ? fetched.stableOffset : fetched.highWatermark;
     if (offset >= end || !isTiered(context.broker.store.image, topic.name)) return [];
     if (attempt < REMOTE_FETCHES_MAX) return fetchBatches(context, reading, attempt + 1);
     throw new Refusal("busy", "these records are in remote storage, which does not respond: retry later");
   }
-  const tools = { codecs: context.broker.codecs, crc32c: scans().crc32c, unpackedBytesMax: UNPACKED_BYTES_MAX };
-  const bytes = startsLegacy(result.records) ? (await upgradedRun(result.records, tools)).bytes : result.records;
-  const aborted = new AbortedProducers(result.abortedTransactions ?? []);
   return Array.from(batchesIn(bytes, 0, bytes.length), (span) => {
     const isHidden = aborted.covers(bytes, span);
     const open = async () => {

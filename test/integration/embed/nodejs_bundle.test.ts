@@ -35,7 +35,11 @@ export type Twins = [
   >,
   Replaces<
     typeof import("../../../engine/io/nodejs/tcp.ts"),
-    Omit<typeof import("../../../engine/io/bun/tcp.ts"), "BunTcpStream">
+    Omit<typeof import("../../../engine/io/bun/tcp.ts"), "BunTcpStream" | "connectTo">
+  >,
+  Replaces<
+    typeof import("../../../engine/io/nodejs/local_socket.ts"),
+    typeof import("../../../engine/io/bun/local_socket.ts")
   >,
   Replaces<
     typeof import("../../../engine/io/nodejs/tls_stream.ts"),

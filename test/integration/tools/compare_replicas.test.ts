@@ -5,7 +5,7 @@ import { Cluster } from "../../../engine/cluster/client/cluster.ts";
 import { Codec } from "../../../engine/core/model/compression.ts";
 import type { LeaderEpoch, Offset } from "../../../engine/core/model/offsets.ts";
 import { TRANSACTIONAL_BIT, stampBatch } from "../../../engine/core/model/record_batch.ts";
-import type { ConfigValues } from "../../../engine/embed/options.ts";
+import type { ConfigValues } from "../../../engine/database/options.ts";
 import { SystemClock } from "../../../engine/io/clock.ts";
 import { comparePartition } from "../../../engine/tools/client/compare/compare_partition.ts";
 import type { PartitionComparison } from "../../../engine/tools/client/compare/compare_partition.ts";

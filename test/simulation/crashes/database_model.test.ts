@@ -7,7 +7,7 @@ import { simulatedDisk } from "../../support/log_harness.ts";
 import type { SimulatedDisk } from "../../support/simulated/disk_simulated.ts";
 import { withDatabase } from "../../support/simulated_database.ts";
 import { afterKill } from "../../support/store_harness.ts";
-import { ConflictError } from "../../../engine/embed/database/conflict_error.ts";
+import { ConflictError } from "../../../engine/database/conflict_error.ts";
 import { sampled } from "../../support/runner/form.ts";
 
 const FIRST_SEED = Number(process.env["MILLRACE_SEED"] ?? 1);

@@ -3,6 +3,7 @@ import { afterAll } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { makeDatabase } from "../../../engine/node/start_node.ts";
 import { Broker } from "../../../engine/server/kafka/broker.ts";
 import { backupCommand } from "../../../engine/cli/backup/backup_command.ts";
 import { checkCommand } from "../../../engine/cli/data/check.ts";
@@ -10,7 +11,7 @@ import { recoverCommand } from "../../../engine/cli/data/recover.ts";
 import { parseCommand } from "../../../engine/tools/shell/command.ts";
 import { restoreCommand } from "../../../engine/cli/backup/restore_command.ts";
 import { configOf, systemMachine } from "../../../engine/embed/machine.ts";
-import type { ConfigValues } from "../../../engine/embed/options.ts";
+import type { ConfigValues } from "../../../engine/database/options.ts";
 import { scratchDisk } from "../../../engine/io/system/disk_scratch.ts";
 import { SystemNet } from "../../../engine/io/runtime/net_system.ts";
 import { endOfTick } from "../../../engine/io/async/turn.ts";
@@ -66,7 +67,7 @@ export async function startNode(dirs: string | string[], topics: TestTopics = {}
     ...properties,
   });
   const store = await openAlone({ ...machine, ...first!, others, config });
-  const broker = Broker.start(store, { ...machine, net: new SystemNet(loadNative()) });
+  const broker = Broker.start(store, { makeDatabase, ...machine, net: new SystemNet(loadNative()) });
   const create = (wanted: TestTopics) => store.createTopics(wantedTopics(wanted, 1), { validateOnly: false });
   await create(topics);
   const partition = (topic: string, index = 0) => store.partitions.find(topic, index)!;

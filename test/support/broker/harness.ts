@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { makeDatabase } from "../../../engine/node/start_node.ts";
 import { Broker } from "../../../engine/server/kafka/broker.ts";
 import { Client } from "../../../engine/cluster/client/client.ts";
 import type { Clock } from "../../../engine/io/clock.ts";
@@ -67,7 +68,7 @@ export async function startTestBroker(options: TestBrokerOptions = {}): Promise<
   const net = new SystemNet(disk === undefined ? native : portable);
   let broker: Broker;
   try {
-    broker = Broker.start(store, { net, ...shared });
+    broker = Broker.start(store, { makeDatabase, net, ...shared });
   } catch (error) {
     await store.close();
     throw error;

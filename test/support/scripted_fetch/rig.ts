@@ -9,6 +9,7 @@ import type { LeaderEpoch, Offset } from "../../../engine/core/model/offsets.ts"
 import { ignore } from "../../../engine/io/async/wait.ts";
 import type { Cancel } from "../../../engine/io/clock.ts";
 import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
+import { makeDatabase } from "../../../engine/node/start_node.ts";
 import { Broker } from "../../../engine/server/kafka/broker.ts";
 import { LogDirectories } from "../../../engine/storage/directory/log_directories.ts";
 import type { Partition } from "../../../engine/storage/partition/partition.ts";
@@ -90,7 +91,13 @@ export class Rig {
     this.#topicId = this.store.image.topic(TOPIC)!.id;
     for (const index of setting.hasClosedLog ? PARTITIONS.slice(0, -1) : PARTITIONS) this.#open(index);
     if (setting.hasClosedLog) this.#holdOpening();
-    this.broker = Broker.start(this.store, { ...shared, net: this.#net, clock: this.#clock, logger: this.#logger });
+    this.broker = Broker.start(this.store, {
+      makeDatabase,
+      ...shared,
+      net: this.#net,
+      clock: this.#clock,
+      logger: this.#logger,
+    });
     time.advance(1);
     this.#idleTimerCount = this.#clock.timerCount;
     disk.holdSyncs = setting.commit === "fsync";

@@ -104,6 +104,7 @@ class Gathering {
   #take(name: string, path: string): void {
     const passedOn = this.#passedOn(path);
     const declarations = this.#declarationsIn(path).filter(({ text }) => nameOf(text) === name);
+    if (declarations.length === 0 && passedOn.has(name)) return this.#take(name, passedOn.get(name)!);
     if (declarations.length === 0) throw new Error(`${path} declares no ${name}`);
     for (const declaration of declarations) {
       if (this.#taken.has(declaration)) continue;

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { BlockCache } from "../../../engine/embed/database/keys/runs/block_cache.ts";
+import { BlockCache } from "../../../engine/database/keys/runs/block_cache.ts";
 import { Chance } from "../../support/chance.ts";
 
 test("over many laps, a block is either intact or reported as gone, and the newest stay", () => {

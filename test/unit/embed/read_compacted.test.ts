@@ -1,6 +1,6 @@
 /** An embedded reader whose log is compacted while it reads. */
 import { expect, test } from "bun:test";
-import { LogReader } from "../../../engine/embed/log_reader.ts";
+import { LogReader } from "../../../engine/database/reader/log_reader.ts";
 import type { LeaderEpoch } from "../../../engine/core/model/offsets.ts";
 import { Partition } from "../../../engine/storage/partition/partition.ts";
 import { clean } from "../../support/clean_harness.ts";

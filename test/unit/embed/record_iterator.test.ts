@@ -1,7 +1,7 @@
 /** RecordIterator keeps the promises of an async generator, though it is none. */
 import { describe, expect, test } from "bun:test";
-import { RecordIterator } from "../../../engine/embed/record_iterator.ts";
-import type { RecordSource } from "../../../engine/embed/record_iterator.ts";
+import { RecordIterator } from "../../../engine/database/reader/record_iterator.ts";
+import type { RecordSource } from "../../../engine/database/reader/record_iterator.ts";
 import type { StoredRecord } from "../../../engine/core/model/records.ts";
 
 interface Story {

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { DiskFault } from "../../../engine/core/model/errors.ts";
-import { QuickReads } from "../../../engine/embed/database/keys/quick_reads.ts";
-import { CorruptIndex, FileStore } from "../../../engine/embed/database/keys/runs/run_store.ts";
+import { QuickReads } from "../../../engine/database/keys/quick_reads.ts";
+import { CorruptIndex, FileStore } from "../../../engine/database/keys/runs/run_store.ts";
 import { whenLoaded } from "../../../engine/storage/segment/pending_read.ts";
 import { DATA_DIR, NOW, crc32c, simulatedDisk } from "../../support/log_harness.ts";
 import { ManualClock } from "../../support/manual_clock.ts";

@@ -24,6 +24,7 @@ export const apiVersionsRequest = message({
     /** The node that another node means to reach. See expected_node.ts. */
     expectedClusterId: nullableString({ versions: "3+", default: null, tag: OWN_TAGS_FROM, ignorable: true }),
     expectedNodeId: int32({ versions: "3+", default: -1, tag: OWN_TAGS_FROM + 1, ignorable: true }),
+    asksOwnApis: bool({ versions: "3+", default: false, tag: OWN_TAGS_FROM + 2, ignorable: true }),
   }),
 });
 
@@ -55,5 +56,10 @@ export const apiVersionsResponse = message({
       { versions: "3+", tag: 2, ignorable: true },
     ),
     zkMigrationReady: bool({ versions: "3+", default: false, tag: 3, ignorable: true }),
+    /** On request: the APIs of this broker that Kafka lacks. */
+    ownApiKeys: array(
+      { apiKey: int16(), minVersion: int16(), maxVersion: int16() },
+      { versions: "3+", tag: OWN_TAGS_FROM, ignorable: true },
+    ),
   }),
 });

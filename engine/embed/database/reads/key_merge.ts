@@ -1,36 +1,35 @@
 import { partitionPoint } from "../../../core/base/partition_point.ts";
 import type { Turn } from "../../../io/async/turn.ts";
-import type { BinaryKey, KeyRange, LatestOfKey } from "../keys/index_part.ts";
-import { SHORT_PAGE_KEYS } from "../keys/key_pages.ts";
-import type { OpenPartition } from "../open_partition.ts";
+import type { BinaryKey, KeyRange } from "../../../database/keys/index_part.ts";
+import { SHORT_PAGE_KEYS } from "../../../database/keys/key_pages.ts";
+import type { KeyEntry, KeysQuery, Target } from "../backend.ts";
 
 const FIRST_PAGE_KEYS_MIN = 16;
 const PAGE_KEYS_MAX = 512;
 
 /** A key's latest record in one partition. */
 export interface FoundKey {
-  readonly target: OpenPartition;
-  readonly entry: LatestOfKey;
+  readonly target: Target;
+  readonly entry: KeyEntry;
   /** The rest of its page, with the next key last. */
-  readonly upcoming: readonly LatestOfKey[];
+  readonly upcoming: readonly KeyEntry[];
   /** Another partition has a record of the key too. */
   readonly isShared?: true;
 }
 
 interface Cursor {
-  readonly target: OpenPartition;
+  readonly target: Target;
   readonly endOffset: number;
   /** The next key comes last. */
-  entries: LatestOfKey[];
+  entries: KeyEntry[];
   rest: KeyRange | null;
   pageKeys: number;
 }
 
-export interface KeyMergeOptions {
-  readonly targets: readonly OpenPartition[];
+export interface KeyMergeOptions extends Pick<KeysQuery, "range" | "withRecords" | "stop"> {
+  readonly targets: readonly Target[];
   /** For each target, the offset below which no record may be missed. */
   readonly ends: readonly number[];
-  readonly range: KeyRange;
   readonly limit: number;
 }
 
@@ -55,7 +54,8 @@ export class KeyMerge {
 
   async readPage(turn: Turn): Promise<void> {
     const cursor = this.#drained.pop()!;
-    const page = await cursor.target.withIndex((index) => index.keys(cursor.rest!, cursor.pageKeys, cursor.endOffset));
+    const [{ endOffset, pageKeys: count, rest, target }, { stop, withRecords }] = [cursor, this.#options];
+    const page = await target.keys({ range: rest!, count, endOffset, withRecords, stop });
     cursor.entries = page.entries.reverse();
     cursor.rest = page.rest;
     cursor.pageKeys = Math.min(PAGE_KEYS_MAX, 2 * cursor.pageKeys);

@@ -1,21 +1,23 @@
 /** `Topic.keys` and `Topic.entries`. */
 import { UsageError } from "../../../core/model/errors.ts";
+import { newestOf } from "../../../database/key_lookup.ts";
+import { SearchKey, binaryOfText, bytesOf } from "../../../database/keys/index_part.ts";
+import type { BinaryKey, KeyRange } from "../../../database/keys/index_part.ts";
+import { requireKnown, requireSignal } from "../../../database/options.ts";
+import type { OptionTable } from "../../../database/options.ts";
+import { RecordIterator } from "../../../database/reader/record_iterator.ts";
+import type { RecordSource } from "../../../database/reader/record_iterator.ts";
+import type { FetchedRecord } from "../../../database/records.ts";
 import { Turn } from "../../../io/async/turn.ts";
-import { requireKnown, requireSignal } from "../../options.ts";
-import type { OptionTable } from "../../options.ts";
+import { untilAborted } from "../../../io/async/wait.ts";
+import type { Soon } from "../../../io/disk.ts";
 import type { KeysOptions, TopicRecord } from "../api.ts";
 import { requireCount, requireFlag } from "../arguments.ts";
-import { holdersOf, newestOf } from "../key_lookup.ts";
-import type { OpenPartition } from "../open_partition.ts";
-import { SearchKey, binaryOfText, bytesOf } from "../keys/index_part.ts";
-import type { BinaryKey, KeyRange } from "../keys/index_part.ts";
+import type { Target } from "../backend.ts";
 import { decodeRecord, decodeText, encodeText } from "../record_format.ts";
+import type { AnyCodec } from "../record_format.ts";
+import { holdersOf } from "../topic_partitions.ts";
 import type { TopicPartitions } from "../topic_partitions.ts";
-import { stableEnds } from "./plan_ranges.ts";
-import type { Soon } from "../../../io/disk.ts";
-import { RecordIterator } from "../../record_iterator.ts";
-import type { RecordSource } from "../../record_iterator.ts";
-import type { AnyCodec, FetchedRecord } from "../record_format.ts";
 import { KeyMerge } from "./key_merge.ts";
 import type { FoundKey } from "./key_merge.ts";
 
@@ -33,7 +35,7 @@ const NON_ASCII = /[\x80-\xff]/;
 type Listing<Item> = AsyncGenerator<Item, void, undefined>;
 
 export function listKeys(topic: TopicPartitions, options: KeysOptions): Listing<string> {
-  return new RecordIterator(sourcesOf(topic, options, ({ entry }) => textOfKey(entry[0], topic.name)));
+  return new RecordIterator(sourcesOf(topic, options, false, ({ entry }) => textOfKey(entry[0], topic.name)));
 }
 
 export function listEntries(
@@ -43,35 +45,19 @@ export function listEntries(
 ): Listing<TopicRecord<unknown>> {
   const wantsText = codec.parse !== undefined;
   const decode = ({ entry, target }: FoundKey, record: FetchedRecord | null): TopicRecord<unknown> | null =>
-    record && decodeRecord(topic.name, target.partition.index, record, codec, textOfKey(entry[0], topic.name));
+    record && decodeRecord(topic.name, target.index, record, codec, textOfKey(entry[0], topic.name));
   const entryOf = (found: FoundKey): Soon<TopicRecord<unknown> | null> => {
-    const record = recordOf(found, wantsText);
+    const record = found.target.recordOf(found.entry, wantsText, found.upcoming);
     return record instanceof Promise ? record.then(decode.bind(null, found)) : decode(found, record);
   };
-  return new RecordIterator(sourcesOf(topic, options, entryOf));
-}
-
-/** The record may have been overwritten and compacted since the page was read. */
-function recordOf(found: FoundKey, wantsText: boolean): Soon<FetchedRecord | null> {
-  const { entry, target, upcoming } = found;
-  const fetched = target.index?.fetch(entry[1], { wantsText, upcoming }) ?? null;
-  return fetched instanceof Promise ? lateRecordOf(found, fetched) : (fetched ?? currentRecordOf(found));
-}
-
-/** If `dropIndex` has interrupted the read, the lookup succeeds. It meets any other error again. */
-async function lateRecordOf(found: FoundKey, fetched: Promise<FetchedRecord | null>): Promise<FetchedRecord | null> {
-  return (await fetched.catch(() => null)) ?? currentRecordOf(found);
-}
-
-function currentRecordOf({ entry, target }: FoundKey): Soon<FetchedRecord | null> {
-  target.refresh();
-  return target.withIndex((index) => index.latest(new SearchKey(bytesOf(entry[0])), false));
+  return new RecordIterator(sourcesOf(topic, options, true, entryOf));
 }
 
 /** Each source ends where the listing has to wait. `itemOf` returns null for a key that no longer exists. */
 async function* sourcesOf<Item>(
   topic: TopicPartitions,
   options: KeysOptions,
+  withRecords: boolean,
   itemOf: (found: FoundKey) => Soon<Item | null>,
 ): Listing<RecordSource<Item>> {
   const range = rangeOf(options);
@@ -81,11 +67,11 @@ async function* sourcesOf<Item>(
     if (signal?.aborted === true) throw signal.reason;
   };
   requireWanted();
-  topic.refresh();
-  const targets = partition === undefined ? topic.all : [topic.at(partition)];
-  const ends = await stableEnds(topic, targets, signal).catch(session.rethrow);
-  const merge = new KeyMerge({ targets, ends, range, limit });
-  const turn = new Turn(session.engine.machine.clock);
+  const awaited = <Result>(work: Promise<Result>): Promise<Result> => untilAborted(work, signal).catch(session.rethrow);
+  topic.stored.refresh();
+  const { ends, targets } = await awaited(topic.withEnds(partition === undefined ? null : topic.at(partition), signal));
+  const merge = new KeyMerge({ targets, ends, range, limit, withRecords, stop: signal });
+  const turn = new Turn(session.backend.machine.clock);
   let [left, upcoming]: [number, Soon<Item | null>] = [limit, null];
   const next = (): Item | null => {
     if (left === 0 || upcoming instanceof Promise) return null;
@@ -104,23 +90,23 @@ async function* sourcesOf<Item>(
   };
   const waits = (): boolean => left > 0 && (upcoming !== null || merge.needsPage);
   while (waits()) {
-    if (upcoming !== null) upcoming = await Promise.resolve(upcoming).catch(session.rethrow);
+    if (upcoming !== null) upcoming = await awaited(Promise.resolve(upcoming));
     else {
       requireWanted();
-      await merge.readPage(turn).catch(session.rethrow);
+      await awaited(merge.readPage(turn));
     }
     yield { next };
   }
 }
 
-function routeOf(topic: TopicPartitions, { entry }: FoundKey): OpenPartition {
+function routeOf(topic: TopicPartitions, { entry }: FoundKey): Target {
   return topic.ofKey(bytesOf(entry[0]), undefined);
 }
 
 /** Null if the key was deleted in another partition. */
 async function newestAnywhere(topic: TopicPartitions, found: FoundKey): Promise<FoundKey | null> {
   const [key] = found.entry;
-  const holders = await holdersOf(new SearchKey(bytesOf(key)), topic.all);
+  const holders = await holdersOf(new SearchKey(bytesOf(key)), topic.stored, true);
   const routed = routeOf(topic, found);
   const candidates = holders.filter(({ location, target }) => !location.isTombstone || target === routed);
   const newest = newestOf(candidates, routed);

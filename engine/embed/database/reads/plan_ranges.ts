@@ -1,32 +1,30 @@
 /** Turns the options of a read into one range of offsets per partition. */
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError, UsageError } from "../../../core/model/errors.ts";
-import type { TimestampMs } from "../../../core/model/offsets.ts";
-import { keepingAlive } from "../../../io/keep_alive.ts";
-import { requireKnown, requireOneOf, requireSignal } from "../../options.ts";
+import { spreadKey } from "../../../database/key_lookup.ts";
+import { KeyPrefix, SearchKey } from "../../../database/keys/index_part.ts";
+import { requireKnown, requireOneOf, requireSignal } from "../../../database/options.ts";
+import type { Stop } from "../../../io/async/wait.ts";
 import type { BatchSizeOption, TopicReadOptions } from "../api.ts";
 import { millisecondsOf, requireAtMostOne, requireCount, requireFlag } from "../arguments.ts";
-import { ForeignPartition, withWholeWrites } from "../foreign_partition.ts";
-import { holdersOf, spreadKey } from "../key_lookup.ts";
-import { SearchKey } from "../keys/index_part.ts";
-import type { OpenPartition } from "../open_partition.ts";
+import type { Range, Target } from "../backend.ts";
 import { StoredPosition } from "../position.ts";
 import { encodeText } from "../record_format.ts";
+import { holdersOf } from "../topic_partitions.ts";
 import type { TopicPartitions } from "../topic_partitions.ts";
-import type { Range } from "./range.ts";
 import { readRanges } from "./read_ranges.ts";
 
 export type AnyReadOptions = TopicReadOptions & BatchSizeOption;
 
-const OF_FOLLOW = ["partition", "key", "from", "since", "last", "limit", "onOutOfRange", "signal"];
+const OF_FOLLOW = ["partition", "key", "prefix", "from", "since", "last", "limit", "onOutOfRange", "signal"];
 const OF_READ = [...OF_FOLLOW, "to", "until", "reverse"];
-const NO_WAIT = { aborted: true };
 
 export function requireReadOptions(options: AnyReadOptions, isFollowing: boolean, isMany: boolean): void {
   const names = [...(isFollowing ? OF_FOLLOW : OF_READ), ...(isMany ? ["batchSize"] : [])];
   requireKnown<object>(options, Object.fromEntries(names.map((name) => [name, null])));
   requireAtMostOne(options, ["from", "since", "last"]);
   requireAtMostOne(options, ["to", "until"]);
+  requireAtMostOne(options, ["key", "prefix"]);
   for (const name of ["to", "last", "limit"] as const) requireCount(name, options[name]);
   requireCount("batchSize", options.batchSize, 1);
   requireOneOf("onOutOfRange", options.onOutOfRange ?? "error", ["error", "earliest"]);
@@ -34,56 +32,41 @@ export function requireReadOptions(options: AnyReadOptions, isFollowing: boolean
   requireFlag("reverse", options.reverse);
 }
 
-/** The last stable offsets at one moment, which include all acknowledged writes. `signal` ends the wait for those. */
-export async function stableEnds(
-  topic: TopicPartitions,
-  targets: readonly OpenPartition[],
-  signal?: Pick<AbortSignal, "aborted">,
-): Promise<number[]> {
-  const { engine } = topic.session;
-  const catchUp = (): Promise<unknown> => {
-    for (const target of targets) target.refresh();
-    return Promise.all(targets.map((target) => target.untilStable(target.acknowledgedEnd, signal)));
-  };
-  await catchUp();
-  while (targets.length > 1 && engine.committing !== null) await engine.committing;
-  const ends = targets.map((target) => target.partition.lastStableOffset);
-  if (targets.length === 1 || !targets.every((target) => target instanceof ForeignPartition)) return ends;
-  return withWholeWrites(targets, ends, catchUp);
-}
-
 export async function planRanges(
   topic: TopicPartitions,
   options: AnyReadOptions,
-  signal: Pick<AbortSignal, "aborted">,
-  isFollowing = false,
+  stop: Stop,
+  isFollowing: boolean,
 ): Promise<Range[]> {
   const { from, last, partition, to } = options;
-  const key = options.key === undefined ? null : new SearchKey(encodeText("key", options.key), options.key);
+  const key = keyOf(options);
   const isOfOne = partition !== undefined || typeof from === "number" || to !== undefined;
-  topic.refresh();
-  const isSought = isOfOne && key !== null && partition === undefined && topic.all.length > 1;
-  const targets = isSought ? [await onlyHolderOf(topic, key)] : isOfOne ? [topic.at(partition)] : topic.all;
+  topic.stored.refresh();
+  const isSought = isOfOne && options.key !== undefined && partition === undefined && topic.all.length > 1;
+  const only = isSought ? await onlyHolderOf(topic, key!) : isOfOne ? topic.at(partition) : null;
   // Such a follower gets held-back records later, so it can outwait an owner that is not running.
   const needsNoEnd = isFollowing && from !== "end" && last === undefined && options.since === undefined;
-  const isForeign = targets[0] instanceof ForeignPartition;
-  const ends = await stableEnds(topic, targets, needsNoEnd && isForeign ? NO_WAIT : signal);
-  const ranges = await Array.fromAsync(targets, async (target, at): Promise<Range> => {
+  const { ends, targets } = await topic.withEnds(only, stop, !needsNoEnd);
+  const planning = targets.map(async (target, at): Promise<Range> => {
     const end = ends[at]!;
-    const reader = topic.session.readerOf(target);
-    const whole: Range = { target, reader, key: null, skipsDeleted: true, from: 0, to: end, end };
-    const start = await startOf(topic, whole, options);
+    const whole: Range = { target, key: null, skipsDeleted: true, wantsText: false, stop, from: 0, to: end, end };
+    const start = await startOf(topic, whole, key, options);
     const until = options.until === undefined ? end : await offsetAt(whole, millisecondsOf("until", options.until));
     const skipsDeleted = options.onOutOfRange === "earliest" || (start === undefined && options.reverse === true);
-    const bounds = { from: start ?? target.partition.log.logStartOffset, to: Math.min(to ?? until, end) };
-    return { ...whole, key, skipsDeleted, ...bounds };
+    return { ...whole, key, skipsDeleted, from: start ?? target.startOffset, to: Math.min(to ?? until, end) };
   });
+  const ranges = await Promise.all(planning);
   return last === undefined ? ranges : lastOf(ranges, last);
 }
 
+function keyOf({ key, prefix }: AnyReadOptions): SearchKey | null {
+  if (prefix !== undefined) return new KeyPrefix(encodeText("prefix", prefix), prefix);
+  return key === undefined ? null : new SearchKey(encodeText("key", key), key);
+}
+
 /** For a read of a key by offsets, which are those of one partition. */
-async function onlyHolderOf(topic: TopicPartitions, key: SearchKey): Promise<OpenPartition> {
-  const holders = await holdersOf(key, topic.all);
+async function onlyHolderOf(topic: TopicPartitions, key: SearchKey): Promise<Target> {
+  const holders = await holdersOf(key, topic.stored);
   if (holders.length > 1) throw spreadKey(key, holders, "its offsets have no order");
   return holders[0]?.target ?? topic.ofKey(key.bytes, undefined);
 }
@@ -92,20 +75,21 @@ async function onlyHolderOf(topic: TopicPartitions, key: SearchKey): Promise<Ope
 async function startOf(
   topic: TopicPartitions,
   whole: Range,
+  key: SearchKey | null,
   { from, onOutOfRange, since }: AnyReadOptions,
 ): Promise<number | undefined> {
   const { end, target } = whole;
   if (since !== undefined) return offsetAt(whole, millisecondsOf("since", since));
   if (from === "end") return end;
-  const isPosition = from instanceof StoredPosition && from.topic.id === topic.id;
+  const isPosition = from instanceof StoredPosition && from.topic.stored.id === topic.stored.id;
   if (!isPosition && from !== undefined && !Number.isSafeInteger(from)) {
     throw new UsageError(`from: give an offset, "end", or a position of topic ${topic.name}`);
   }
-  const offset = isPosition ? from.resumeOffset(target) : (from as number | undefined);
-  const { highWatermark, log } = target.partition;
-  if (offset === undefined || (offset >= log.logStartOffset && offset <= highWatermark)) return offset;
+  const offset = isPosition ? await from.resumeOffset(target, key) : (from as number | undefined);
+  const { highWatermark, startOffset } = target;
+  if (offset === undefined || (offset >= startOffset && offset <= highWatermark)) return offset;
   if (onOutOfRange === "earliest") return undefined;
-  const text = `offset ${offset} is not in ${target.name}, which holds ${log.logStartOffset} to ${highWatermark}`;
+  const text = `offset ${offset} is not in ${target.name}, which holds ${startOffset} to ${highWatermark}`;
   throw new KafkaError(
     ErrorCode.OFFSET_OUT_OF_RANGE,
     `${text}: to start at its oldest record, pass onOutOfRange: "earliest"`,
@@ -114,8 +98,8 @@ async function startOf(
 
 /** The log's lookup also finds transaction markers and aborted records, so it gives only a lower bound. */
 async function offsetAt(whole: Range, ms: number): Promise<number> {
-  const hit = await keepingAlive(whole.target.partition.offsetForTimestamp(ms as TimestampMs, "committed"));
-  for await (const { records } of readRanges([{ ...whole, from: hit?.offset ?? whole.end }], false)) {
+  const near = await whole.target.offsetNear(ms, whole.stop);
+  for await (const { records } of readRanges([{ ...whole, from: near ?? whole.end }], false)) {
     const found = records.find(({ timestamp }) => timestamp >= ms);
     if (found !== undefined) return found.offset;
   }
@@ -136,5 +120,5 @@ async function lastOf(ranges: readonly Range[], count: number): Promise<Range[]>
     starts.set(partition, records[taken - 1]!.offset);
     if ((left -= taken) === 0) break;
   }
-  return ranges.map((range) => ({ ...range, from: starts.get(range.target.partition.index) ?? range.to }));
+  return ranges.map((range) => ({ ...range, from: starts.get(range.target.index) ?? range.to }));
 }

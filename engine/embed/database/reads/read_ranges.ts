@@ -1,11 +1,13 @@
 /** Reads ranges forwards or backwards. */
-import type { FetchedRecord } from "../record_format.ts";
-import type { Chunk, Chunks, Range } from "./range.ts";
-import { readKey } from "./read_key.ts";
+import { KeyPrefix } from "../../../database/keys/index_part.ts";
+import type { SearchKey } from "../../../database/keys/index_part.ts";
+import type { FetchedRecord } from "../../../database/records.ts";
+import { Stopped, allOf } from "../../../io/async/wait.ts";
+import type { Chunk, Chunks, Range } from "../backend.ts";
 
 /** The read buffers of all partitions of one read. */
 const BUFFER_BYTES = 1 << 20;
-const BUFFER_BYTES_MIN = 16 << 10;
+export const BUFFER_BYTES_MIN = 16 << 10;
 /** Allows for a record's objects in a backward read's buffer. */
 const RECORD_OVERHEAD_BYTES = 200;
 const FIRST_WINDOW = 16;
@@ -13,36 +15,40 @@ const FIRST_WINDOW = 16;
 export function readRanges(ranges: readonly Range[], isReverse: boolean): Chunks {
   const bufferBytes = Math.max(BUFFER_BYTES_MIN, Math.floor(BUFFER_BYTES / ranges.length));
   const sources = ranges.map((range) => {
-    if (range.key !== null) return readKey(range, range.key, isReverse);
-    return isReverse ? readBackwards(range, bufferBytes) : readForwards(range, bufferBytes);
+    const { key, target } = range;
+    const scan = (rest = range): Chunks => {
+      const all = isReverse ? readBackwards(rest, bufferBytes) : target.readForwards(rest, bufferBytes);
+      return key === null ? all : matching(all, key, rest);
+    };
+    return key === null || key instanceof KeyPrefix ? scan() : target.readKey(range, key, isReverse, scan);
   });
   return sources.length === 1 ? sources[0]! : mergeByTimestamp(sources, isReverse);
 }
 
-async function* readForwards(range: Range, bufferBytes: number): Chunks {
-  const { from, reader, skipsDeleted, target, to, wantsText = false } = range;
-  if (from >= to) return;
-  const maxBytes = Math.min(bufferBytes, Math.max(BUFFER_BYTES_MIN, (to - from) * 1_024));
-  const onOutOfRange = skipsDeleted ? "earliest" : "error";
-  const options = { from, maxBytes, onOutOfRange, isolation: "committed" } as const;
-  for await (const all of wantsText ? reader.textsTogether(options) : reader.recordsTogether(options, false)) {
-    const lastOffset = all.at(-1)!.offset;
-    const records = lastOffset < to ? all : all.filter(({ offset }) => offset < to);
-    if (records.length > 0) yield { partition: target.partition.index, records };
-    if (lastOffset >= to - 1) return;
+async function* matching(chunks: Chunks, wanted: SearchKey, { stop }: Range): Chunks {
+  const [{ bytes }, isPrefix] = [wanted, wanted instanceof KeyPrefix];
+  const text = Buffer.from(bytes).toString();
+  const matches = ({ key }: FetchedRecord): boolean => {
+    if (typeof key === "string") return isPrefix ? key.startsWith(text) : key === text;
+    return key !== null && Buffer.compare(isPrefix ? key.subarray(0, bytes.length) : key, bytes) === 0;
+  };
+  for await (const { partition, records: all } of chunks) {
+    const records = all.filter(matches);
+    if (records.length > 0) yield { partition, records };
+    else if (stop.aborted) throw new Stopped();
   }
 }
 
 /** A log can only be read forwards, so this reads windows from the end, and sizes them to fit the buffer. */
 async function* readBackwards(range: Range, bufferBytes: number): Chunks {
-  const { partition } = range.target;
+  const { target } = range;
   for (let to = range.to, window = FIRST_WINDOW; ;) {
-    const start = range.skipsDeleted ? Math.max(range.from, partition.log.logStartOffset) : range.from;
+    const start = range.skipsDeleted ? Math.max(range.from, target.startOffset) : range.from;
     if (to <= start) return;
     const from = Math.max(start, to - window);
     const kept: { readonly records: readonly FetchedRecord[]; readonly bytes: number }[] = [];
     let [keptBytes, isWhole] = [0, true];
-    for await (const { records } of readForwards({ ...range, from, to }, bufferBytes)) {
+    for await (const { records } of target.readForwards({ ...range, from, to }, bufferBytes)) {
       const bytes = records.reduce((sum, record) => sum + sizeOf(record), 0);
       kept.push({ records, bytes });
       for (keptBytes += bytes; kept.length > 1 && keptBytes > 4 * bufferBytes; isWhole = false) {
@@ -52,7 +58,7 @@ async function* readBackwards(range: Range, bufferBytes: number): Chunks {
     const next = isWhole ? from : kept[0]!.records[0]!.offset;
     window = isWhole && keptBytes < bufferBytes ? 2 * window : to - next;
     to = next;
-    for (const { records } of kept.reverse()) yield { partition: partition.index, records: records.toReversed() };
+    for (const { records } of kept.reverse()) yield { partition: target.index, records: records.toReversed() };
   }
 }
 
@@ -90,7 +96,7 @@ async function* mergeByTimestamp(sources: readonly Chunks[], isReverse: boolean)
     if (next.done !== true) enqueue({ source, chunk: next.value, at: 0 });
   };
   try {
-    for (const source of sources) await refill(source);
+    await allOf(sources.map(refill));
     for (let cursor = queue.pop(); cursor !== undefined; cursor = queue.pop()) {
       const { partition, records } = cursor.chunk;
       const [start, rival] = [cursor.at, queue.at(-1)];

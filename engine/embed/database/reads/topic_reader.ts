@@ -1,9 +1,11 @@
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
-import { FollowStop } from "../../follow_stop.ts";
-import { RecordIterator } from "../../record_iterator.ts";
-import type { RecordSource } from "../../record_iterator.ts";
+import { FollowStop } from "../../../database/reader/follow_stop.ts";
+import { RecordIterator } from "../../../database/reader/record_iterator.ts";
+import type { RecordSource } from "../../../database/reader/record_iterator.ts";
+import { Stopped } from "../../../io/async/wait.ts";
 import type { TopicRecord } from "../api.ts";
+import type { Range } from "../backend.ts";
 import { StoredPosition } from "../position.ts";
 import { decodeRecord } from "../record_format.ts";
 import type { AnyCodec } from "../record_format.ts";
@@ -11,7 +13,6 @@ import type { TopicPartitions } from "../topic_partitions.ts";
 import { followRanges } from "./follow_ranges.ts";
 import { planRanges, requireReadOptions } from "./plan_ranges.ts";
 import type { AnyReadOptions } from "./plan_ranges.ts";
-import type { Range } from "./range.ts";
 import { readRanges } from "./read_ranges.ts";
 
 type AnyRecord = TopicRecord<unknown>;
@@ -50,9 +51,9 @@ export class TopicReader {
     return this.#stoppable(this.#arrays());
   }
 
-  /** Ends the wait for an open transaction at the start. */
+  /** Ends the waits for an open transaction or a server. */
   get aborted(): boolean {
-    return this.#stop.isRequested || this.#options.signal?.aborted === true;
+    return this.#stop.isRequested || this.#isStopped;
   }
 
   #stoppable<Item>(iterator: AsyncGenerator<Item, void, undefined>): AsyncGenerator<Item, void, undefined> {
@@ -95,17 +96,17 @@ export class TopicReader {
     const { from, key, limit = Infinity, partition, reverse = false, signal } = options;
     if (this.#mustEnd()) return;
     const planned = await planRanges(topic, options, this, this.#isFollowing).catch((error: unknown) => {
-      if (this.#mustEnd()) return [];
+      if (this.#mustEnd() || error instanceof Stopped) return [];
       throw error;
     });
     const ranges = planned.map((range) => ({ ...range, wantsText: this.#codec.parse !== undefined }));
     this.#left = limit;
-    if (this.#mustEnd() || limit === 0) return;
+    if (this.#mustEnd() || limit === 0 || ranges.length === 0) return;
     const isOfAll = partition === undefined && typeof from !== "number";
     const chunks = this.#isFollowing
       ? followRanges(topic, ranges, isOfAll, signal, this.#stop)
       : readRanges(ranges, reverse);
-    const starts = ranges.map((range) => [range.target.partition.index, range.from] as const);
+    const starts = ranges.map((range) => [range.target.index, range.from] as const);
     const removeReader = from instanceof StoredPosition ? from.state.addReader(new Map(starts)) : null;
     const deliveredEnds: number[] = [];
     try {
@@ -122,17 +123,18 @@ export class TopicReader {
         if (this.#left === 0 || (this.#isFollowing && this.#isStopped)) return;
       }
     } catch (error) {
+      if (error instanceof Stopped && (this.#mustEnd() || this.#isFollowing)) return;
       topic.session.rethrow(error);
     } finally {
       removeReader?.(deliveredEnds);
     }
-    if (!this.#isFollowing) ranges.forEach(requireNotOvertaken);
+    if (!this.#isFollowing) await Promise.all(ranges.map(requireNotOvertaken)).catch(topic.session.rethrow);
   }
 }
 
 /** Otherwise a key could be missing from the read although it existed all the time. */
-function requireNotOvertaken({ end, from, target, to }: Range): void {
-  if (from >= to || !target.partition.log.isCompactedBeyond(end)) return;
+async function requireNotOvertaken({ end, from, target, to }: Range): Promise<void> {
+  if (from >= to || !(await target.isCompactedBeyond(end))) return;
   const text = `compaction of ${target.name} may have replaced records of this read with newer ones`;
   throw new KafkaError(ErrorCode.OFFSET_OUT_OF_RANGE, `${text}: read again, or use follow`);
 }

@@ -12,7 +12,7 @@ import { recoverOrSurvey } from "../../../tools/salvage/recover.ts";
 import { removalProblems } from "../../../tools/salvage/removed_partitions.ts";
 import { imageIn, isOnlyCopy } from "../../../tools/salvage/stored_image.ts";
 import { systemMachine } from "../../machine.ts";
-import { requireKnown } from "../../options.ts";
+import { requireKnown } from "../../../database/options.ts";
 import { progressOf, requireDirectory, requireFlag } from "../arguments.ts";
 import type { DamagedPartition, DatabaseProblem, ProgressOption, RecoverOptions } from "./api.ts";
 import { isOpenInThisProcess } from "../../../io/system/descriptor_targets.ts";

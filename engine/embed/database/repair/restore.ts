@@ -10,7 +10,7 @@ import { planRestore } from "../../../tools/backup/restore_plan.ts";
 import type { RestorePlan } from "../../../tools/backup/restore_plan.ts";
 import type { Tools } from "../../../tools/backup/tools.ts";
 import { systemMachine } from "../../machine.ts";
-import { requireKnown } from "../../options.ts";
+import { requireKnown } from "../../../database/options.ts";
 import { millisecondsOf, progressOf, requireCount, requireDirectory, requireFlag } from "../arguments.ts";
 import { backupFolder, lackWarnings } from "../backup.ts";
 import type { RestoreOptions, RestoredDatabase } from "./api.ts";

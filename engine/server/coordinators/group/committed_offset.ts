@@ -36,6 +36,20 @@ export const POSITION_RETENTION_MS = 1000 * 365 * 24 * 3_600_000;
 /** A record with an expiry time has no field for its topic's id, so a position's metadata has the id behind this. */
 export const POSITION_METADATA_PREFIX = "millrace topic ";
 
+export function namesPosition(metadata: string | null): boolean {
+  return metadata?.startsWith(POSITION_METADATA_PREFIX) === true;
+}
+
+/** What a committed offset means for a position with this metadata. Null stands for the oldest record. */
+export function positionOffset(
+  committed: { readonly offset: number; readonly metadata: string | null } | undefined,
+  ownMetadata: string,
+): number | null {
+  const { metadata = null, offset = -1 } = committed ?? {};
+  const isOfDeletedTopic = metadata !== ownMetadata && namesPosition(metadata);
+  return offset < 0 || isOfDeletedTopic ? null : offset;
+}
+
 export function isPosition(offset: NewOffset | undefined): boolean {
   return offset !== undefined && offset.expireTimestampMs - offset.commitTimestampMs >= POSITION_RETENTION_MS;
 }

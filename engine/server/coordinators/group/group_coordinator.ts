@@ -327,6 +327,9 @@ export class GroupCoordinator {
         stored: shard.state.offsets,
       });
       if (typeof plan === "number") return plan;
+      if (producer !== null && shard.state.offsets.isContested(commit, producer.producerId)) {
+        return ErrorCode.UNSTABLE_OFFSET_COMMIT;
+      }
       this.#keepAlive(shard.state, commit);
       if (plan.records.length > 0) shard.state.admitOffsets(commit);
       await shard.state.write(plan.records, producer ?? undefined);

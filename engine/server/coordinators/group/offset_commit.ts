@@ -2,7 +2,7 @@ import type { Uuid } from "../../../core/base/uuid.ts";
 import type { StateRecord } from "../runtime/state_machine.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import type { NewOffset } from "./committed_offset.ts";
-import { NO_EXPIRY, asPosition, isPosition, offsetRecord } from "./committed_offset.ts";
+import { NO_EXPIRY, asPosition, isPosition, namesPosition, offsetRecord } from "./committed_offset.ts";
 import type { Group, OffsetCommitClaim, PartitionJudge } from "./group.ts";
 
 export interface OffsetToCommit {
@@ -78,7 +78,8 @@ export function planOffsetCommit(
       const refusal = judgeOfPartition?.(topic.id, wanted.partition, topic.name) ?? ErrorCode.NONE;
       if (refusal !== ErrorCode.NONE) return withinTransaction(refusal, commit); // D
       const offset = newOffset(topic, wanted, commit, rules.nowMs);
-      const isKept = isPosition(rules.stored?.get(commit.groupId, topic.name, wanted.partition));
+      const isKept =
+        namesPosition(wanted.metadata) || isPosition(rules.stored?.get(commit.groupId, topic.name, wanted.partition));
       records.push(offsetRecord(commit.groupId, topic.name, wanted.partition, isKept ? asPosition(offset) : offset));
       ofTopic.push(ErrorCode.NONE);
     }

@@ -3,8 +3,9 @@ import { ZERO_UUID } from "../../../core/base/uuid.ts";
 import type { StateRecord } from "../runtime/state_machine.ts";
 import { NO_PRODUCER_ID } from "../../../core/model/record_batch.ts";
 import type { CommittedOffset } from "./committed_offset.ts";
-import { NO_EXPIRY, isPosition, offsetBytes, offsetRecord } from "./committed_offset.ts";
+import { NO_EXPIRY, isPosition, namesPosition, offsetBytes, offsetRecord } from "./committed_offset.ts";
 import type { Group } from "./group.ts";
+import type { OffsetCommit } from "./offset_commit.ts";
 import { OffsetMap } from "./offset_map.ts";
 
 const PRODUCER_SET_BYTES = 250;
@@ -104,6 +105,15 @@ export class OffsetStore {
   /** A transaction that is not over has committed an offset of the partition. */
   isUnstable(group: string, topic: string, partition: number): boolean {
     return this.#open.get(group, topic, partition) !== undefined;
+  }
+
+  /** A position has one transaction at a time, so that its producer can check it with a plain OffsetFetch. */
+  isContested({ groupId, topics }: OffsetCommit, producerId: number): boolean {
+    return topics.some(({ name, partitions }) =>
+      partitions.some(({ metadata, partition }) => {
+        const producers = namesPosition(metadata) ? this.#open.get(groupId, name, partition) : undefined;
+        return producers?.values().some((other) => other !== producerId) === true;
+      }));
   }
 
   /** There is something to delete. */

@@ -29,6 +29,12 @@ export const ACCESS = {
   ReplicaStream: IN_HANDLER,
   // CLUSTER_ACTION.
   SealedSegments: IN_HANDLER,
+  // READ on the topics.
+  KeyLookup: IN_HANDLER,
+  // As Produce and OffsetCommit, and READ on the topic of a condition.
+  DatabaseWrite: IN_HANDLER,
+  // ALTER on the topic.
+  MaintainPartition: IN_HANDLER,
   // Clients need these before they have authenticated.
   ApiVersions: FREE,
   SaslHandshake: FREE,

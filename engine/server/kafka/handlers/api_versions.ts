@@ -68,7 +68,12 @@ export function answerVersions(
       return range === null ? [] : [{ apiKey: key, minVersion: range.first, maxVersion: range.last }];
     })
     .sort((one, other) => one.apiKey - other.apiKey);
-  return { errorCode: ErrorCode.NONE, apiKeys, ...features(call, kraftVersion) };
+  const ownApiKeys = (request.asksOwnApis ? (call.services.ownApis ?? []) : []).map(({ api: { key, versions } }) => ({
+    apiKey: key,
+    minVersion: versions.first,
+    maxVersion: versions.last,
+  }));
+  return { errorCode: ErrorCode.NONE, apiKeys, ownApiKeys, ...features(call, kraftVersion) };
 }
 
 function features(call: NodeCall, kraftVersion: number | undefined) {

@@ -14,8 +14,11 @@ import type { ProducerIdAndEpoch } from "../../coordinators/transaction/transiti
 import type { PiecedProduceRequest } from "../../../core/wire/produce_request.ts";
 import type { Call } from "../call.ts";
 
+/** `version` is that of Produce. */
+type Asker = Pick<Call, "services" | "version">;
+
 /** From this version of Produce on the first batch adds its partition to the transaction by itself. */
-const ADDS_SINCE_VERSION = 12;
+export const ADDS_SINCE_VERSION = 12;
 /** From this version on clients know TRANSACTION_ABORTABLE. */
 const ABORTABLE_SINCE_VERSION = 11;
 const TOPIC_IDS_SINCE = 13;
@@ -59,7 +62,7 @@ interface Asked {
  * same request saves the question, if it is a refusal or the log still holds its guard.
  */
 export function verifyTransaction(
-  call: Call,
+  call: Asker,
   request: PiecedProduceRequest,
   deadlineMs: number,
   early: Verdicts = ALL_UNVERIFIED,
@@ -97,7 +100,7 @@ export function verifyTransaction(
 }
 
 async function ask(
-  call: Call,
+  call: Asker,
   transactionalId: string,
   { producerEpoch, producerId }: ProducerIdAndEpoch,
   asked: readonly Asked[],
@@ -137,7 +140,7 @@ interface TransactionalBatch extends ProducerIdAndEpoch {
 }
 
 /** Those of partitions that exist; what else is wrong with them, the append says. */
-function transactionalBatches(call: Call, request: PiecedProduceRequest): TransactionalBatch[] {
+function transactionalBatches(call: Asker, request: PiecedProduceRequest): TransactionalBatch[] {
   const { partitions } = call.services.store;
   const batches: TransactionalBatch[] = [];
   for (const { name, topicId, partitionData } of request.topicData) {

@@ -20,6 +20,7 @@ const SHARES_MAX = 100_000;
 const KEY_LENGTH_MAX = 256;
 const FORGET_EVERY_MS = 10_000;
 
+const DATABASE_WRITE = 1005;
 const PRODUCE = 0;
 const FETCH = 1;
 const OF_BROKERS: ReadonlySet<string> = new Set(["WriteTxnMarkers", "ReplicaStream"]);
@@ -90,7 +91,7 @@ export class ClientQuotas implements Quotas {
     const { produced, time } = this.#accountOf(call.caller, call.clientId);
     const nowMs = this.#clock.monotonicMs();
     let waitMs = 0;
-    if (produced !== null && call.api.key === PRODUCE) {
+    if (produced !== null && (call.api.key === PRODUCE || call.api.key === DATABASE_WRITE)) {
       produced.meter.record(call.header.frameBytes, nowMs);
       waitMs = produced.meter.waitMs(produced.limit, nowMs);
     }

@@ -1,3 +1,4 @@
+import { placeOf } from "../../../cluster/client/cluster.ts";
 import type { Cluster, TopicPlace } from "../../../cluster/client/cluster.ts";
 import { UsageError } from "../../../core/model/errors.ts";
 import { metadataRequest, metadataResponse } from "../../../core/wire/api/03_metadata.ts";
@@ -14,11 +15,8 @@ export async function allTopics(cluster: Cluster): Promise<ListedTopic[]> {
   );
   for (const broker of answer.brokers) cluster.learn(broker.nodeId, broker.host, broker.port);
   const topics: ListedTopic[] = [];
-  for (const { name, topicId, isInternal, partitions } of answer.topics) {
-    if (name === null) continue;
-    const leaders: number[] = [];
-    for (const partition of partitions) leaders[partition.partitionIndex] = partition.leaderId;
-    topics.push({ name, id: topicId, leaders, isInternal });
+  for (const topic of answer.topics) {
+    if (topic.name !== null) topics.push({ ...placeOf(topic.name, topic), isInternal: topic.isInternal });
   }
   return topics.sort((one, other) => (one.name < other.name ? -1 : 1));
 }

@@ -159,6 +159,8 @@ describe("a batch that the topic refuses for its size", () => {
 });
 
 describe("a broker that goes away", () => {
+  const PLACE = { name: "t", id: "AAAAAAAAAAAAAAAAAAAAAQ" as never, leaders: [1], leaderEpochs: [0], isrs: [[1]] };
+
   /**
    * Takes batches of one record as a partition does whose broker starts again: any for the first, then only
    * the next, and it knows only the last again. `lost` are the requests without an answer.
@@ -177,9 +179,9 @@ describe("a broker that goes away", () => {
       const errorCode = isRight ? ErrorCode.NONE : ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER;
       return { responses: [{ partitionResponses: [{ errorCode }] }] };
     };
-    const any = async () => ({ errorCode: ErrorCode.NONE, producerId: 1, producerEpoch: 0 });
-    const topic = async (name: string) => ({ name, id: "AAAAAAAAAAAAAAAAAAAAAQ", leaders: [1] });
-    return { cluster: { any, broker: async () => ({ call }), topic } as unknown as Cluster, stored };
+    const broker = async () => ({ call, versionOf: () => 9 });
+    const cluster = { anyInTurn: async () => 1, broker, topic: async () => PLACE };
+    return { cluster: cluster as unknown as Cluster, stored };
   }
 
   test.each([
@@ -190,7 +192,7 @@ describe("a broker that goes away", () => {
   ])("gets what it did not answer again, in order: requests %p, stored: %p", async (lost, isStored) => {
     const { cluster: flaky, stored } = restarting(lost, isStored);
     const said: string[] = [];
-    const sender = new BatchSender(flaky, { name: "t", id: "AAAAAAAAAAAAAAAAAAAAAQ" as never, leaders: [1] }, {
+    const sender = new BatchSender(flaky, PLACE, {
       codecs: new NativeCodecs(),
       codec: Codec.none,
       crc32c,
@@ -213,7 +215,7 @@ describe("a topic to write to", () => {
     const topic = async (name: string): Promise<TopicPlace> => {
       const answer = answers[Math.min(asked++, answers.length - 1)]!;
       if (typeof answer === "number") throw new KafkaError(answer, "not now");
-      return { name, id: "AAAAAAAAAAAAAAAAAAAAAQ" as never, leaders: answer };
+      return { name, id: "AAAAAAAAAAAAAAAAAAAAAQ" as never, leaders: answer, leaderEpochs: [], isrs: [] };
     };
     return { cluster: { topic } as unknown as Cluster, asked: () => asked };
   }

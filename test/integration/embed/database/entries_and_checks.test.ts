@@ -1,6 +1,6 @@
 import { afterAll, expect, spyOn, test } from "bun:test";
 import { existsSync } from "node:fs";
-import { IndexState } from "../../../../engine/embed/database/keys/index_state.ts";
+import { IndexState } from "../../../../engine/database/keys/index_state.ts";
 import { Chance } from "../../../support/chance.ts";
 import { COMPACTED, codeOf, newFolder, open, range, removeFolders, valuesOf } from "./helpers.ts";
 

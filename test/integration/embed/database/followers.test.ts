@@ -1,5 +1,5 @@
 import { afterAll, expect, spyOn, test } from "bun:test";
-import { KeyIndex } from "../../../../engine/embed/database/keys/key_index.ts";
+import { KeyIndex } from "../../../../engine/database/keys/key_index.ts";
 import { openLog } from "../../../../engine/embed/index.ts";
 import { until } from "../../../support/programs/until.ts";
 import { newFolder, open, range, removeFolders, valuesOf } from "./helpers.ts";

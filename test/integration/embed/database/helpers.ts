@@ -1,4 +1,6 @@
 import { cpSync } from "node:fs";
+import { sourceOf } from "../../../../engine/embed/database/local/local_topic.ts";
+import { TopicHandle } from "../../../../engine/embed/database/topic.ts";
 import { openDatabase } from "../../../../engine/embed/index.ts";
 import type { Database, DatabaseOptions } from "../../../../engine/embed/index.ts";
 import { newFolder } from "../folders.ts";
@@ -20,6 +22,10 @@ export function copyOf(dir: string): string {
   const copy = newFolder();
   cpSync(dir, copy, { recursive: true });
   return copy;
+}
+
+export function partitionOf(topic: unknown) {
+  return sourceOf(TopicHandle.partitionsOf(topic as never).at(0)).partition;
 }
 
 export function range(from: number, to: number): number[] {

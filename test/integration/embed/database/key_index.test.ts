@@ -1,8 +1,8 @@
 import { afterAll, expect, spyOn, test } from "bun:test";
 import { cpSync, readFileSync, readdirSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { hashKey } from "../../../../engine/embed/database/keys/key_hash.ts";
-import { FileStore } from "../../../../engine/embed/database/keys/runs/run_store.ts";
+import { hashKey } from "../../../../engine/database/keys/key_hash.ts";
+import { FileStore } from "../../../../engine/database/keys/runs/run_store.ts";
 import { openLog } from "../../../../engine/embed/index.ts";
 import type { Topic } from "../../../../engine/embed/index.ts";
 import { LOOKS_MAX, PendingRead } from "../../../../engine/storage/segment/pending_read.ts";

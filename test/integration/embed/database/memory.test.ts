@@ -1,6 +1,6 @@
 /** What a long-running program can pile up in the library. */
 import { afterAll, expect, spyOn, test } from "bun:test";
-import { MEMTABLES } from "../../../../engine/embed/database/keys/memtable_budget.ts";
+import { MEMTABLES } from "../../../../engine/database/keys/memtable_budget.ts";
 import { openDatabase } from "../../../../engine/embed/index.ts";
 import { until } from "../../../support/programs/until.ts";
 import { newFolder, removeFolders } from "../folders.ts";

@@ -3,9 +3,8 @@ import { spawnSync } from "node:child_process";
 import { cpSync, existsSync, readFileSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { openDatabase, openLog, startBroker } from "../../../../engine/embed/index.ts";
-import { TopicHandle } from "../../../../engine/embed/database/topic.ts";
 import { until } from "../../../support/programs/until.ts";
-import { COMPACTED, codeOf, newFolder, open, range, removeFolders, valuesOf } from "./helpers.ts";
+import { COMPACTED, codeOf, newFolder, open, range, removeFolders, valuesOf, partitionOf } from "./helpers.ts";
 import { producerAt } from "../../../support/testing/clients.ts";
 
 afterAll(removeFolders);
@@ -238,7 +237,7 @@ test("a refresh ends if the owner trims the segment after its size was read", as
   }
   await using reader = await readOnly(dir);
   const topic = await reader.topic("t");
-  const { file } = TopicHandle.partitionsOf(topic as never).at(0).partition.log.readableSegments[0]!;
+  const { file } = partitionOf(topic).log.readableSegments[0]!;
   const [size, read] = [file.size(), file.read.bind(file)];
   let reads = 0;
   file.size = () => size + 4_096;

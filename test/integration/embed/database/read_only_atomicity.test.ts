@@ -3,7 +3,8 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { DiskFault } from "../../../../engine/core/model/errors.ts";
-import { ReadOnlyEngine } from "../../../../engine/embed/database/read_only_engine.ts";
+import { ReadOnlyEngine } from "../../../../engine/embed/database/local/read_only_engine.ts";
+import { sourceOf } from "../../../../engine/embed/database/local/local_topic.ts";
 import { TopicHandle } from "../../../../engine/embed/database/topic.ts";
 import { openDatabase, openLog } from "../../../../engine/embed/index.ts";
 import { systemMachine } from "../../../../engine/embed/machine.ts";
@@ -90,7 +91,7 @@ test.each(["commit", "os"] as const)(
     await using writes = await twoWrites(flush);
     await using reader = await openDatabase(writes.copy, { readOnly: true });
     const c = await reader.topic("c");
-    const second = TopicHandle.partitionsOf(c as never).at(1);
+    const second = sourceOf(TopicHandle.partitionsOf(c as never).at(1));
     const refresh = second.refresh.bind(second);
     second.refresh = (): void => {
       second.refresh = refresh;

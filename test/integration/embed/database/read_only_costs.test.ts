@@ -1,5 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
-import { ReadOnlyEngine } from "../../../../engine/embed/database/read_only_engine.ts";
+import { ReadOnlyEngine } from "../../../../engine/embed/database/local/read_only_engine.ts";
 import { systemMachine } from "../../../../engine/embed/machine.ts";
 import { systemDisk } from "../../../../engine/io/system/disk_system.ts";
 import { ManualClock } from "../../../support/manual_clock.ts";

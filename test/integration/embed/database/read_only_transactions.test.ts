@@ -1,14 +1,13 @@
 import { afterAll, expect, test } from "bun:test";
 import type { ReadOnlyPartition } from "../../../../engine/cluster/store/read_only_partition.ts";
-import { ReadOnlyEngine } from "../../../../engine/embed/database/read_only_engine.ts";
-import { TopicHandle } from "../../../../engine/embed/database/topic.ts";
+import { ReadOnlyEngine } from "../../../../engine/embed/database/local/read_only_engine.ts";
 import { openDatabase } from "../../../../engine/embed/index.ts";
 import { systemMachine } from "../../../../engine/embed/machine.ts";
 import type { Offset } from "../../../../engine/core/model/offsets.ts";
 import { systemDisk } from "../../../../engine/io/system/disk_system.ts";
 import { ManualClock } from "../../../support/manual_clock.ts";
 import { until } from "../../../support/programs/until.ts";
-import { COMPACTED, codeOf, copyOf, newFolder, open, range, removeFolders, valuesOf } from "./helpers.ts";
+import { COMPACTED, codeOf, copyOf, newFolder, open, range, removeFolders, valuesOf, partitionOf } from "./helpers.ts";
 import { transactionsIn } from "../../../support/kafka_transactions.ts";
 
 afterAll(removeFolders);
@@ -23,7 +22,7 @@ test("a reader forgets the aborted transactions that compaction has removed", as
   await using reader = await readOnly(dir);
   const read = await reader.topic("t");
   await using client = await transactionsIn(dir);
-  const partition = TopicHandle.partitionsOf(read as never).at(0).partition as ReadOnlyPartition;
+  const partition = partitionOf(read) as ReadOnlyPartition;
   const abortedFrom = (from: number, bytes = 1 << 20): number[] =>
     partition.planRead(from as Offset, bytes, "committed", true).abortedTransactions!.map((each) => each.firstOffset);
   for (const _ of range(0, 3)) await (await client.begin(["aborted"])).abort();
@@ -48,7 +47,7 @@ test.each(["plain", "committed"])("a reader waits for a %s write behind an open 
   const read = await reader.topic("t");
   await using client = await transactionsIn(dir);
   const transaction = await client.begin(["open"]);
-  const end = () => TopicHandle.partitionsOf(topic as never).at(0).partition.highWatermark;
+  const end = () => partitionOf(topic).highWatermark;
   await (await client.begin(["aborted"], "second")).abort();
   await until("the abort marker", () => end() === 3);
   expect([await read.get("a"), await valuesOf(read.read())]).toEqual([null, []]);

@@ -31,7 +31,7 @@ test("a heartbeat that finds no coordinator for a moment is sent again", async (
     broker: async () => client,
   } as unknown as Cluster;
   const clock = new ManualClock();
-  const topic = { name: "t", id: TOPIC_ID, leaders: [1] };
+  const topic = { name: "t", id: TOPIC_ID, leaders: [1], leaderEpochs: [0], isrs: [[1]] };
   const member = await GroupMember.join({ cluster, clock, groupId: "g", memberId: "m", topic });
   for (let beat = 0; beat < 6; beat++) {
     clock.advance(1000);

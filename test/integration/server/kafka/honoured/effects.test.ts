@@ -1,5 +1,6 @@
 /** Broker configs that are listed as honoured must have an observable effect on clients or timers. */
 import { describe, expect, test } from "bun:test";
+import { makeDatabase } from "../../../../../engine/node/start_node.ts";
 import { Broker } from "../../../../../engine/server/kafka/broker.ts";
 import type { ListenOptions, Net } from "../../../../../engine/io/net.ts";
 import { SILENT_LOGGER } from "../../../../../engine/io/logger.ts";
@@ -71,7 +72,7 @@ test("buffers of sockets and the length of the queue are asked for with each lis
   });
   const { store } = world.running;
   const tools = { clock: new TimerClock(), random: new SystemRandom(), codecs, logger: SILENT_LOGGER };
-  const second = Broker.start(store, { net, ...tools });
+  const second = Broker.start(store, { makeDatabase, net, ...tools });
   expect(asked).toMatchObject([{ buffers: { sendBytes: 70_000, receiveBytes: 80_000 }, backlog: 9 }]);
   await second.stop();
   await world.stop();

@@ -1,0 +1,40 @@
+/**
+ * MaintainPartition (1006): runs a database's upkeep on a partition's leader. Kafka has no such API.
+ *
+ * Version 0, flexible.
+ */
+import { bool, int8, int16, int32, message, string, uuid } from "../schema.ts";
+
+export const Upkeep = {
+  /** Starts retention and compaction. */
+  CLEAN_UP: 0,
+  /** Waits a little longer for the last of those. */
+  AWAIT_CLEAN_UP: 1,
+  DROP_INDEX: 2,
+  /** Gives up the space that a database keeps for deletions on a full disk. */
+  FREE_RESERVE: 3,
+} as const;
+
+export const maintainPartitionRequest = message({
+  name: "MaintainPartitionRequest",
+  apiKey: 1006,
+  type: "request",
+  versions: "0",
+  flexible: "0+",
+  listeners: ["broker"],
+  fields: () => ({ topicId: uuid(), partition: int32(), upkeep: int8() }),
+});
+
+export const maintainPartitionResponse = message({
+  name: "MaintainPartitionResponse",
+  apiKey: 1006,
+  type: "response",
+  versions: "0",
+  flexible: "0+",
+  fields: () => ({
+    throttleTimeMs: int32(),
+    errorCode: int16(),
+    errorMessage: string({ default: "" }),
+    isRunning: bool({ default: false }),
+  }),
+});

@@ -1,0 +1,83 @@
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { KafkaError } from "../../core/model/errors.ts";
+import { Upkeep } from "../../core/wire/api/1006_maintain_partition.ts";
+import { Lifetime } from "../../io/async/lifetime.ts";
+import { ignore } from "../../io/async/wait.ts";
+import type { Call, Services } from "../../server/kafka/call.ts";
+import type { DatabaseService } from "../../server/kafka/database_service.ts";
+import { ALTER_TOPIC } from "../../server/security/needs.ts";
+import type { OwnedPartition } from "../owned_partition.ts";
+import { SharedEngine } from "../shared_engine.ts";
+import { cleanUp } from "../space/clean_up.ts";
+import { spendReserveIfFull } from "../space/reserve.ts";
+import { LeaderProofs } from "./leader_proof.ts";
+import { LookupCall } from "./lookup_call.ts";
+import { invalid } from "./queries.ts";
+import { ServedPartitions, refusalOf, requireLed } from "./served_partitions.ts";
+import { WriteCall } from "./write_call.ts";
+
+type Service = DatabaseService<Call>;
+
+const UPKEEP_WAIT_MS = 1_000;
+
+/** Serves the key indexes and the conditions of a broker's store to other processes. */
+export class DatabaseServer implements Service {
+  readonly #lifetime: Lifetime;
+  readonly #served: Promise<ServedPartitions>;
+  readonly #proofs: LeaderProofs;
+  /** The latest clean-up of each partition. One that has not started yet serves all who ask. */
+  readonly #cleanUps = new WeakMap<OwnedPartition, { done: Promise<void>; hasStarted: boolean }>();
+
+  constructor({ clock, codecs, logger, random, store }: Services) {
+    this.#lifetime = new Lifetime(clock);
+    this.#proofs = new LeaderProofs(store, this.#lifetime);
+    store.retain();
+    this.#served = SharedEngine.retain(store, { clock, codecs, logger, random }).then(
+      (engine) => new ServedPartitions(engine, this.#lifetime),
+    );
+  }
+
+  readonly lookUp: Service["lookUp"] = async (request, call) =>
+    new LookupCall(await this.#served, this.#proofs, call).answer(request);
+
+  readonly write: Service["write"] = async (request, call) => new WriteCall(await this.#served, request, call).answer();
+
+  readonly maintain: Service["maintain"] = async (request, call) => {
+    const served = await this.#served;
+    try {
+      const target = await served.find(call, request, [ALTER_TOPIC]);
+      requireLed(target.partition);
+      const done = this.#begin(served.engine, target, request.upkeep).then(() => false);
+      return { errorCode: ErrorCode.NONE, isRunning: await this.#lifetime.within(UPKEEP_WAIT_MS, done, () => true) };
+    } catch (error) {
+      return refusalOf(error);
+    }
+  };
+
+  stop(): void {
+    this.#lifetime.stop();
+  }
+
+  async close(): Promise<void> {
+    this.stop();
+    // The store's own close reports a failed disk.
+    await (await this.#served).engine.release(Promise.resolve()).catch(refusalOf);
+  }
+
+  async #begin({ reclaimer, store }: SharedEngine, target: OwnedPartition, upkeep: number): Promise<void> {
+    const last = this.#cleanUps.get(target);
+    if (upkeep === Upkeep.AWAIT_CLEAN_UP) {
+      if (last === undefined) throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "no clean-up was started here");
+      return last.done;
+    }
+    spendReserveIfFull(store);
+    if (upkeep === Upkeep.FREE_RESERVE) return;
+    if (upkeep === Upkeep.DROP_INDEX) return target.dropIndex();
+    if (upkeep !== Upkeep.CLEAN_UP) throw invalid(`there is no upkeep of kind ${upkeep}`);
+    if (last?.hasStarted === false) return last.done;
+    const run = (): Promise<void> => ((next.hasStarted = true), cleanUp(store, reclaimer, target));
+    const next = { done: (last?.done.catch(ignore) ?? Promise.resolve()).then(run), hasStarted: false };
+    this.#cleanUps.set(target, next);
+    return next.done;
+  }
+}

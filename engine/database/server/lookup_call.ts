@@ -1,0 +1,182 @@
+import { isCompacted } from "../../core/config/log_config.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import {
+  ASK_AGAIN,
+  LOOKUP_ITEMS_MAX,
+  LOOKUP_WAIT_MS_MAX,
+  QueryKind,
+  Role,
+} from "../../core/wire/api/1004_key_lookup.ts";
+import type {
+  FoundRecord,
+  PartitionLookup,
+  Query,
+  keyLookupRequest,
+  keyLookupResponse,
+} from "../../core/wire/api/1004_key_lookup.ts";
+import type { ValueOf } from "../../core/wire/schema.ts";
+import { Turn } from "../../io/async/turn.ts";
+import { allOf } from "../../io/async/wait.ts";
+import type { Soon } from "../../io/disk.ts";
+import { attempt } from "../../io/file_steps.ts";
+import type { AnswerOf, Call } from "../../server/kafka/call.ts";
+import { READ_TOPIC } from "../../server/security/needs.ts";
+import { SearchKey } from "../keys/index_part.ts";
+import type { OwnedPartition } from "../owned_partition.ts";
+import type { LeaderProofs } from "./leader_proof.ts";
+import { NOTHING_FOUND, Queries, invalid } from "./queries.ts";
+import { refusalOf, requireLed } from "./served_partitions.ts";
+import type { ServedPartitions } from "./served_partitions.ts";
+
+type Response = AnswerOf<typeof keyLookupResponse>;
+type Findings = Response["partitions"][number];
+type Result = Findings["results"][number];
+
+/** Reads of one partition that wait for the disk at the same time. */
+const READERS = 16;
+const ITEMS_PER_CLOCK_CHECK = 64;
+const NEEDS = [READ_TOPIC];
+const NO_FINDINGS = { witnesses: [], found: [], results: [] };
+const FOUND_LATER: FoundRecord = { ...NOTHING_FOUND, offset: ASK_AGAIN };
+const ANSWERED_LATER: Result = { errorCode: ErrorCode.REQUEST_TIMED_OUT, records: [] };
+
+/** One key or query. */
+interface Item {
+  readonly query: Query | null;
+  readonly key: SearchKey | null;
+  /** The index must have the records below this offset. */
+  readonly needed: number;
+}
+
+/** One KeyLookup request. */
+export class LookupCall {
+  readonly #served: ServedPartitions;
+  readonly #proofs: LeaderProofs;
+  readonly #call: Call;
+  readonly #queries: Queries;
+  readonly #turn: Turn;
+  #deadlineMs = 0;
+
+  constructor(served: ServedPartitions, proofs: LeaderProofs, call: Call) {
+    this.#served = served;
+    this.#proofs = proofs;
+    this.#call = call;
+    this.#queries = new Queries(served.engine);
+    this.#turn = new Turn(call.services.clock);
+  }
+
+  async answer({ maxWaitMs, partitions }: ValueOf<typeof keyLookupRequest>): Promise<Response> {
+    const { clock, quotas, store } = this.#call.services;
+    const count = partitions.reduce((sum, { keys, queries }) => sum + 1 + keys.length + queries.length, 0);
+    this.#deadlineMs = clock.monotonicMs() + Math.min(maxWaitMs, LOOKUP_WAIT_MS_MAX);
+    const looking = partitions.map(async (asked) => {
+      if (count > LOOKUP_ITEMS_MAX) throw invalid(`a lookup has at most ${LOOKUP_ITEMS_MAX} partitions and keys`);
+      return this.#lookUp(asked);
+    });
+    // The offsets of all partitions are those of one moment.
+    const findings = (await Promise.allSettled(looking)).map((outcome): Findings => {
+      try {
+        if (outcome.status === "rejected") throw outcome.reason;
+        return outcome.value();
+      } catch (error) {
+        return { ...refusalOf(error), ...NO_FINDINGS };
+      }
+    });
+    if (quotas !== null) this.#call.throttle(quotas.chargeAcquired(this.#call, this.#queries.byteCount));
+    return { nodeId: store.nodeId, partitions: findings };
+  }
+
+  /** Resolves to a function that completes the findings. */
+  async #lookUp(asked: PartitionLookup): Promise<() => Findings> {
+    const opened = this.#served.find(this.#call, asked, NEEDS);
+    const target = opened instanceof Promise ? await opened : opened;
+    if (asked.role >= Role.WITNESS) return () => this.#testimony(target, asked);
+    const { partition } = target;
+    const { leaderEpoch } = partition;
+    requireLed(partition);
+    const items = itemsOf(asked, partition.highWatermark);
+    const found = asked.keys.map(() => FOUND_LATER);
+    const results = asked.queries.map(() => ANSWERED_LATER);
+    try {
+      if (items.length > 0) await this.#answerItems(target, items, found, results);
+      if (asked.role === Role.COMMITTING_LEADER && partition.leadership !== null) await this.#proofs.prove(partition);
+    } finally {
+      // A log that is being truncated fails reads as if its topic had been deleted.
+      requireLed(partition, leaderEpoch);
+    }
+    return () => {
+      requireLed(partition, leaderEpoch);
+      const { highWatermark, lastStableOffset, log } = partition;
+      return {
+        errorCode: ErrorCode.NONE,
+        leaderEpoch,
+        witnesses: asked.role === Role.COMMITTING_LEADER ? [] : partition.electableReplicas,
+        partitionCount: this.#served.engine.image.topicById(asked.topicId)?.partitions.length ?? 0,
+        startOffset: log.logStartOffset,
+        stableOffset: lastStableOffset,
+        highWatermark,
+        compactedTo: isCompacted(log.config) ? log.compaction.reachedOffset : -1,
+        indexedTo: target.indexInUse?.endOffset ?? 0,
+        found,
+        results,
+      };
+    };
+  }
+
+  /** A replica that has led or followed in a later epoch has that in its log, even if it has restarted since. */
+  #testimony(target: OwnedPartition, { role, topicId }: PartitionLookup): Findings {
+    const { index, isGone, leaderEpoch, log } = target.partition;
+    const known = this.#served.engine.image.topicById(topicId)?.partitions[index]?.leaderEpoch;
+    if (isGone || known === undefined) return { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, ...NO_FINDINGS };
+    if (role === Role.INDEXING_WITNESS && target.indexInUse === null) void target.index?.follow();
+    const latest = Math.max(known, leaderEpoch, log.epochs.latestEpoch);
+    return { errorCode: ErrorCode.NONE, leaderEpoch: latest, ...NO_FINDINGS };
+  }
+
+  async #answerItems(target: OwnedPartition, items: Item[], found: FoundRecord[], results: Result[]): Promise<void> {
+    const isCovered = ({ key, needed, query }: Item): boolean =>
+      query?.kind === QueryKind.MISSED_NOTHING ||
+      target.index?.covers(query?.kind === QueryKind.KEYS ? null : key, needed) === true;
+    let waiting = items;
+    const isReady = (): boolean => (waiting = waiting.filter((item) => !isCovered(item))).length === 0;
+    if (!isReady()) await this.#served.until(target, isReady, this.#deadlineMs);
+    const late = new Set(waiting);
+    const answer = (at: number): Soon<unknown> => {
+      const { key, query } = items[at]!;
+      if (query === null) {
+        const latest = attempt(() => this.#queries.latest(target, key!, true), postpone);
+        return latest instanceof Promise ? latest.then((record) => (found[at] = record)) : (found[at] = latest);
+      }
+      return this.#queries.answer(target, query, key).then(
+        (result) => (results[at - found.length] = { errorCode: ErrorCode.NONE, ...result }),
+        (error: unknown) => (results[at - found.length] = { ...refusalOf(error), records: [] }),
+      );
+    };
+    let next = 0;
+    const read = async (): Promise<void> => {
+      for (let at = next++; at < items.length && !this.#queries.isFull; at = next++) {
+        const answered = late.has(items[at]!) ? null : answer(at);
+        if (answered instanceof Promise) await answered;
+        if ((at + 1) % ITEMS_PER_CLOCK_CHECK === 0 && this.#turn.isOver) await this.#turn.next();
+      }
+    };
+    const readers = [read()];
+    while (next < items.length && readers.length < READERS) readers.push(read());
+    await allOf(readers);
+  }
+}
+
+/** A write that was acknowledged before the request lies below the high watermark, perhaps in an open transaction. */
+function itemsOf({ keys, queries }: PartitionLookup, highWatermark: number): Item[] {
+  const items = keys.map((key): Item => ({ query: null, key: new SearchKey(key), needed: highWatermark }));
+  for (const query of queries) {
+    const needed = query.to < 0 ? highWatermark : query.to;
+    items.push({ query, key: query.key && new SearchKey(query.key), needed });
+  }
+  return items;
+}
+
+function postpone(error: unknown): FoundRecord {
+  refusalOf(error);
+  return FOUND_LATER;
+}

@@ -1,0 +1,157 @@
+import type { MetadataImage, TopicImage } from "../cluster/metadata/image.ts";
+import type { Store } from "../cluster/store/store.ts";
+import { durabilityOf } from "../core/config/durability.ts";
+import { ErrorCode } from "../core/model/error_code.ts";
+import { KafkaError } from "../core/model/errors.ts";
+import { Lifetime } from "../io/async/lifetime.ts";
+import type { Cancel } from "../io/clock.ts";
+import { keepingAlive } from "../io/keep_alive.ts";
+import { Coordinators } from "../server/kafka/coordinators.ts";
+import { hasMissedNothing } from "../storage/log/skipped_front.ts";
+import { whenLoaded } from "../storage/segment/pending_read.ts";
+import type { SearchKey } from "./keys/index_part.ts";
+import type { Partition } from "../storage/partition/partition.ts";
+import type { Machine } from "./machine.ts";
+import { servedPartition } from "./topics.ts";
+import type { Engine } from "./engine.ts";
+import type { PartitionContext } from "./open_partition.ts";
+import { OwnedPartition } from "./owned_partition.ts";
+import { Reclaimer } from "./space/reclaimer.ts";
+import { Writer } from "./writes/writer.ts";
+
+const ENGINES = new WeakMap<Store, SharedEngine>();
+
+/** What all Database handles and brokers of one store share: the order of writes, the producer and the key indexes. */
+export class SharedEngine implements Engine {
+  readonly store: Store;
+  readonly machine: Machine;
+  readonly coordinators: Coordinators;
+  readonly writer: Writer;
+  readonly reclaimer: Reclaimer;
+  readonly #context: PartitionContext;
+  readonly #partitions = new Map<Partition, OwnedPartition>();
+  #users = 0;
+  #closing: Promise<void> | null = null;
+
+  static async retain(store: Store, machine: Machine): Promise<SharedEngine> {
+    for (;;) {
+      const engine = ENGINES.get(store) ?? new SharedEngine(store, machine);
+      if (engine.#closing === null) {
+        ENGINES.set(store, engine);
+        engine.#users++;
+        return engine;
+      }
+      await Promise.allSettled([engine.#closing]);
+    }
+  }
+
+  private constructor(store: Store, machine: Machine) {
+    const { config } = store;
+    this.store = store;
+    this.machine = machine;
+    this.coordinators = Coordinators.of({ ...machine, store });
+    this.coordinators.start();
+    this.writer = new Writer(store, this.coordinators);
+    store.deletionGuard = this.writer;
+    const checkMs = config.number("transaction.abort.timed.out.transaction.cleanup.interval.ms");
+    const transactionMsMax = config.number("transaction.max.timeout.ms") + 2 * checkMs;
+    this.#context = { machine, transactionMsMax, lifetime: new Lifetime(machine.clock) };
+    this.#context.lifetime.onStop(store.onImage(() => this.#forgetDeleted()));
+    this.reclaimer = new Reclaimer(store, machine.logger, this.#context.lifetime, this.#partitions);
+  }
+
+  get image(): MetadataImage {
+    return this.store.image;
+  }
+
+  get committing(): Promise<void> | null {
+    return this.writer.committing;
+  }
+
+  currentImage(): MetadataImage {
+    return this.image;
+  }
+
+  onImage(listener: () => void): Cancel {
+    return this.store.onImage(listener);
+  }
+
+  openPartition({ name }: TopicImage, index: number): OwnedPartition {
+    const partition = this.store.partitions.find(name, index);
+    if (partition !== undefined) return this.open(partition);
+    throw new KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, `${name}-${index} cannot be opened`);
+  }
+
+  async openTopic(topic: TopicImage): Promise<OwnedPartition[]> {
+    const partitions = await Array.fromAsync(topic.partitions.keys(), (index) =>
+      servedPartition(this.store, topic, index),
+    );
+    for (const { log } of partitions) log.compaction.dropsSpentMarkers = this.store.peers === null;
+    const isInterrupted = (each: Partition) => !this.#partitions.has(each) && each.log.firstUnstableOffset !== null;
+    if (partitions.some(isInterrupted)) await this.writer.recover();
+    return partitions.map((partition) => this.open(partition));
+  }
+
+  /** Whether a program has the directory open as a database, and not only a broker. */
+  get isEmbedded(): boolean {
+    return this.reclaimer.isRunning;
+  }
+
+  has(partition: Partition): boolean {
+    return this.#partitions.has(partition);
+  }
+
+  /** For a reader below the log start, of all records or of a key. Throws KafkaError. */
+  hasMissedNothing({ partition }: OwnedPartition, offset: number, _key: SearchKey | null): Promise<boolean> {
+    const { scanner } = this.store.environment;
+    const look = (): boolean => scanner.run(false, () => hasMissedNothing(partition.log, scanner, offset));
+    return keepingAlive(whenLoaded(partition.log.dir, look));
+  }
+
+  open(partition: Partition): OwnedPartition {
+    const opened = this.#partitions.get(partition) ?? new OwnedPartition(partition, this.#context);
+    this.#partitions.set(partition, opened);
+    return opened;
+  }
+
+  async release(pending: Promise<void>): Promise<void> {
+    try {
+      if (this.#users > 1) await pending;
+      if (--this.#users === 0) await (this.#closing = this.#close(pending));
+    } finally {
+      await this.#closeStore();
+    }
+  }
+
+  /** With `flush: "os"`, no other call can tell the program that its acknowledged records are not on the disk. */
+  async #closeStore(): Promise<void> {
+    const logs = Array.from(this.store.partitions.opened(), ({ log }) => log);
+    const unsynced = logs.filter(({ config }) => !durabilityOf(config).syncsBeforeAck);
+    await this.store.close();
+    for (const { disk, stableOffset, syncedOffset } of unsynced) {
+      if (disk.fault !== null && syncedOffset < stableOffset) throw disk.fault;
+    }
+  }
+
+  async #close(pending: Promise<void>): Promise<void> {
+    this.#context.lifetime.stop();
+    try {
+      await pending;
+      await this.writer.close();
+      await this.#context.lifetime.idle();
+      await Promise.all(Array.from(this.#partitions.values(), (partition) => partition.close()));
+    } finally {
+      this.store.deletionGuard = null;
+      this.coordinators.stop();
+      ENGINES.delete(this.store);
+    }
+  }
+
+  #forgetDeleted(): void {
+    for (const [partition, opened] of this.#partitions) {
+      if (!partition.isRetired) continue;
+      this.#partitions.delete(partition);
+      this.#context.lifetime.track(opened.close());
+    }
+  }
+}

@@ -1,0 +1,78 @@
+/** Opens a Connection. */
+import { parseCodec } from "../../../core/model/compression.ts";
+import { ConnectionLost } from "../../../cluster/client/connection_lost.ts";
+import { ErrorCode } from "../../../core/model/error_code.ts";
+import { KafkaError, UsageError } from "../../../core/model/errors.ts";
+import type { Machine } from "../../../database/machine.ts";
+import { configTexts, requireKnown } from "../../../database/options.ts";
+import { ignore, untilAborted } from "../../../io/async/wait.ts";
+import { keepingAlive } from "../../../io/keep_alive.ts";
+import { prepareRuntime } from "../../../io/runtime/prepare.ts";
+import { systemMachine } from "../../machine.ts";
+import type { ConnectOptions, Connection } from "../api.ts";
+import { requireCount, requireDirectory } from "../arguments.ts";
+import { handleOf } from "../database_handle.ts";
+import { liveSignal } from "../session.ts";
+import { RemoteBackend } from "./remote_backend.ts";
+import type { RemoteSettings } from "./remote_backend.ts";
+import { isServerUrl, serverOf } from "./server_url.ts";
+import { SharedDirectory } from "./shared_directory.ts";
+
+const OPTIONS = { timeout: null, compression: null, properties: null, logger: null, signal: null };
+const TIMEOUT_MS = 60_000;
+
+export async function open(target: string, options: ConnectOptions): Promise<Connection> {
+  requireKnown(options, OPTIONS);
+  const { compression = "none", logger, properties, timeout: timeoutMs = TIMEOUT_MS } = options;
+  if (timeoutMs !== Infinity) requireCount("timeout", timeoutMs, 1);
+  const codec = parseCodec(compression);
+  if (codec === null) throw new UsageError('compression: give "none", "gzip", "snappy", "lz4" or "zstd"');
+  const [signal, machine] = [liveSignal(options.signal), systemMachine(logger)];
+  const settings = { clientId: "millrace", codec, timeoutMs };
+  const isUrl = typeof target === "string" && isServerUrl(target);
+  if (!isUrl && properties !== undefined) {
+    throw new UsageError("properties are for a URL: every process that shares a directory has the same settings");
+  }
+  const opening = keepingAlive(
+    isUrl
+      ? openServer(target, configTexts(properties ?? {}), machine, settings)
+      : openDirectory(target, machine, settings, signal),
+  ).then(handleOf);
+  return untilAborted(opening, signal, () => {
+    opening.then((late) => late.close()).catch(ignore);
+    return signal!.reason;
+  });
+}
+
+async function openServer(url: string, properties: Record<string, string>, machine: Machine, settings: RemoteSettings) {
+  prepareRuntime({ writes: null, listens: true, isClient: true });
+  const server = serverOf(url, properties);
+  return RemoteBackend.connect(machine, server, { ...settings, clientId: server.clientId }).catch((error: unknown) => {
+    const { cause } = error as Error;
+    if (!(cause instanceof ConnectionLost)) throw error;
+    const advice = "check the address, and whether the listener needs kafka+tls:// or a user";
+    throw new KafkaError(ErrorCode.NETWORK_EXCEPTION, `${cause.message}: ${advice}`, cause);
+  });
+}
+
+export async function openDirectory(dir: string, machine: Machine, settings: RemoteSettings, signal?: AbortSignal) {
+  requireDirectory(dir, 'connect("./data"), or a URL: connect("kafka://localhost:9092")');
+  prepareRuntime({ writes: { dir }, listens: true });
+  const directory = new SharedDirectory(dir, machine);
+  const deadlineMs = machine.clock.monotonicMs() + settings.timeoutMs;
+  try {
+    for (;;) {
+      await directory.untilServed(settings.timeoutMs, signal);
+      try {
+        return await RemoteBackend.connect(machine, directory.server, settings);
+      } catch (error) {
+        // The owner may have closed just now.
+        if (machine.clock.monotonicMs() < deadlineMs) continue;
+        throw new KafkaError(ErrorCode.REQUEST_TIMED_OUT, `the process that owns ${dir} does not respond`, error);
+      }
+    }
+  } catch (error) {
+    await directory.release();
+    throw error;
+  }
+}

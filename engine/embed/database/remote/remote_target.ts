@@ -1,0 +1,249 @@
+import type { RecordHeader } from "../../../core/model/records.ts";
+import { EARLIEST, LATEST } from "../../../core/wire/api/02_list_offsets.ts";
+import { NO_RECORD, QUERY_COUNT_MAX, QueryKind } from "../../../core/wire/api/1004_key_lookup.ts";
+import type { FoundRecord, QueryResult } from "../../../core/wire/api/1004_key_lookup.ts";
+import type { KeyVersion } from "../../../database/key_lookup.ts";
+import { KeyPrefix, binaryOf, bytesOf } from "../../../database/keys/index_part.ts";
+import type { KeyRange, SearchKey } from "../../../database/keys/index_part.ts";
+import type { Watch } from "../../../database/keys/pending_keys.ts";
+import type { FetchedRecord } from "../../../database/records.ts";
+import type { Stop } from "../../../io/async/wait.ts";
+import { plainTextOf } from "../../../io/text_bytes.ts";
+import type { FetchedRun } from "../../../tools/client/fetch_partitions.ts";
+import type { Operation } from "../../../tools/client/operations.ts";
+import type { PartitionRoute } from "../../../tools/client/routes.ts";
+import type { Chunks, KeyEntry, KeysQuery, Range, Target } from "../backend.ts";
+import { fetchRecords } from "./fetch_records.ts";
+import type { FetchedPartition } from "./fetch_records.ts";
+import { Unsupported, naming } from "./link.ts";
+import type { Link } from "./link.ts";
+import type { LookupRequests, QueryInput } from "./lookup_requests.ts";
+import { Lookups } from "./lookups.ts";
+import { deleteRecords, listOffset } from "./partition_requests.ts";
+import { Tail } from "./tail.ts";
+import type { Tails } from "./tails.ts";
+
+/** A partition's offsets, as its leader had them at one moment. */
+export interface Bounds {
+  readonly leaderEpoch: number;
+  readonly startOffset: number;
+  readonly stableOffset: number;
+  readonly highWatermark: number;
+  /** See KeyLookup. */
+  readonly compactedTo: number;
+}
+
+interface RemoteVersion extends KeyVersion {
+  readonly found: FoundRecord;
+}
+
+export interface Readers {
+  readonly requests: LookupRequests;
+  readonly tails: Tails;
+}
+
+/** What the batches of a topic can hold. */
+export interface BatchLimit {
+  readonly recordBytesMax: number;
+  learnBatchLimit(operation: Operation): Promise<boolean>;
+}
+
+const FIRST_PAGE_RECORDS = 64;
+/** Enough for the records that a reader has not saved yet. */
+const GAPS_MAX = 2_000;
+const NO_HEADERS: readonly RecordHeader[] = [];
+const lenientUtf8 = new TextDecoder("utf-8", { ignoreBOM: true });
+const [asGet, asListing] = [naming("get"), naming("keys or entries")];
+
+/** A partition on a server, with what this connection has heard of it. */
+export class RemoteTarget implements Target, FetchedPartition {
+  readonly route: PartitionRoute;
+  readonly topic: BatchLimit;
+  readonly name: string;
+  readonly index: number;
+  startOffset = 0;
+  stableOffset = 0;
+  highWatermark = 0;
+  /** The offset after this connection's last write. */
+  acknowledgedEnd = 0;
+  readonly #link: Link;
+  readonly #tails: Tails;
+  readonly #lookups: Lookups;
+  /** Where stretches without a record end, by where they begin. */
+  readonly #gaps = new Map<number, number>();
+  #tail: Tail | null = null;
+  #leaderEpoch = -1;
+  #isCompacted = false;
+
+  constructor(link: Link, { requests, tails }: Readers, route: PartitionRoute, topic: BatchLimit) {
+    this.route = route;
+    this.topic = topic;
+    this.name = route.name;
+    this.index = route.index;
+    this.#link = link;
+    this.#tails = tails;
+    this.#lookups = new Lookups(link, requests, route, (findings) => this.#noteBounds(findings));
+  }
+
+  refresh(): void {
+    if (this.route.topic.deletion !== null) throw this.route.topic.deletion;
+  }
+
+  /** Millrace's brokers also prove that they lead. */
+  bounds(): Promise<Bounds> {
+    return this.#lookups.findings().catch(async (error: unknown) => {
+      if (!(error instanceof Unsupported)) throw error;
+      const offset = (timestamp: number, committedOnly: boolean): Promise<number> =>
+        listOffset(this.#link, this.route, { timestamp, committedOnly });
+      // The broker serves them in this order, so that none overtakes the next.
+      const asked = [offset(EARLIEST, false), offset(LATEST, true), offset(LATEST, false)] as const;
+      const [startOffset, stableOffset, highWatermark] = await Promise.all(asked);
+      const bounds = { leaderEpoch: this.route.leaderEpoch, startOffset, stableOffset, highWatermark, compactedTo: -1 };
+      this.#noteBounds(bounds);
+      return bounds;
+    });
+  }
+
+  async locate(key: SearchKey, withRecord: boolean): Promise<KeyVersion | null> {
+    const found = withRecord
+      ? await this.#lookups.latest(key.bytes).catch(asGet)
+      : (await this.#lookups.query({ kind: QueryKind.LATEST, key: key.bytes })).records[0]!;
+    return found.offset === NO_RECORD ? null : versionOf(found);
+  }
+
+  latest(key: SearchKey, wantsText: boolean): Promise<FetchedRecord | null> {
+    return this.#lookups.latest(key.bytes).then((found) => found.value && recordOf(found, wantsText), asGet);
+  }
+
+  recordOf([, version]: KeyEntry, wantsText: boolean): FetchedRecord {
+    return recordOf((version as RemoteVersion).found, wantsText);
+  }
+
+  /** Whether the key has a record at this offset. */
+  async hasRecord(key: SearchKey, offset: number): Promise<boolean> {
+    const query = { kind: QueryKind.HISTORY, key: key.bytes, from: offset, to: offset + 1, skipsDeleted: true };
+    return (await this.#lookups.query(query)).records.length > 0;
+  }
+
+  async keys({
+    count,
+    endOffset,
+    range,
+    withRecords,
+  }: KeysQuery): Promise<{ entries: KeyEntry[]; rest: KeyRange | null }> {
+    const { from, isReverse, to } = range;
+    const bounds = { key: bytesOf(from), toKey: to === null ? null : bytesOf(to), isReverse };
+    const query = { kind: QueryKind.KEYS, ...bounds, to: endOffset, count, withRecords };
+    const { isComplete, nextKey, records } = await this.#lookups.query(query).catch(asListing);
+    const entries = records.map((found): KeyEntry => [binaryOf(found.key!), versionOf(found)]);
+    return { entries, rest: isComplete ? null : { ...range, [isReverse ? "to" : "from"]: binaryOf(nextKey!) } };
+  }
+
+  readForwards(range: Range, bufferBytes: number): Chunks {
+    return fetchRecords(this.#link, this, range, bufferBytes);
+  }
+
+  async *readKey(range: Range, key: SearchKey, isReverse: boolean, scan: (range: Range) => Chunks): Chunks {
+    const { skipsDeleted, stop, wantsText } = range;
+    for (
+      let { from, to } = range, count = FIRST_PAGE_RECORDS;
+      from < to;
+      count = Math.min(QUERY_COUNT_MAX, 8 * count)
+    ) {
+      if (this.#tail?.lacks(key, from, to) === true) return;
+      const query: QueryInput = { kind: QueryKind.HISTORY, key: key.bytes, from, to, count, isReverse, skipsDeleted };
+      const isKept = !isReverse && this.keptRunAt(from) !== undefined;
+      const page = isKept ? null : await this.#link.operations.stoppable(this.#queryIfServed(query), stop);
+      if (page === null) return yield* scan({ ...range, from, to });
+      const records = page.records.map((found) => recordOf(found, wantsText));
+      if (records.length > 0) yield { partition: this.index, records };
+      if (page.isComplete) return;
+      if (isReverse) to = records.at(-1)!.offset;
+      else from = records.at(-1)!.offset + 1;
+    }
+  }
+
+  async offsetNear(timestamp: number, stop: Stop): Promise<number | null> {
+    const offset = await listOffset(this.#link, this.route, { timestamp, committedOnly: true }, stop);
+    return offset < 0 ? null : offset;
+  }
+
+  async isCompactedBeyond(offset: number): Promise<boolean> {
+    return this.#isCompacted && (await this.bounds()).compactedTo > offset;
+  }
+
+  async hasMissedNothing(offset: number, key: SearchKey | null): Promise<boolean> {
+    const bytes = key === null || key instanceof KeyPrefix ? null : key.bytes;
+    const result = await this.#queryIfServed({ kind: QueryKind.MISSED_NOTHING, key: bytes, from: offset });
+    return result?.isComplete === true;
+  }
+
+  /** The write of a position checks it. */
+  mayHave(): boolean {
+    return true;
+  }
+
+  nextRecord(offset: number): number {
+    return this.#gaps.get(offset) ?? offset;
+  }
+
+  watch(key: SearchKey | null, offset: number, wake: (failure?: unknown) => void): Watch {
+    if (this.#tail?.isEnded === false) return this.#tail.watch(key, offset, wake);
+    const tail = (this.#tail = new Tail(this, this.#link.machine, offset));
+    const watch = tail.watch(key, offset, wake);
+    this.#tails.add(tail);
+    return watch;
+  }
+
+  async deleteBefore(offset: number): Promise<void> {
+    this.startOffset = Math.max(await deleteRecords(this.#link, this.route, offset), this.startOffset);
+  }
+
+  keptRunAt(offset: number): FetchedRun | undefined {
+    return offset < this.startOffset ? undefined : this.#tail?.runAt(offset);
+  }
+
+  noteRun(run: FetchedRun): void {
+    this.#noteOffsets(run);
+    for (const { from, to } of run.gaps) {
+      if (this.#gaps.set(from, to).size > GAPS_MAX) this.#gaps.delete(this.#gaps.keys().next().value!);
+    }
+    this.route.topic.renewIfOld();
+  }
+
+  /** Offsets go back only with a new leader, after an unclean election or a restore. */
+  #noteBounds(bounds: Bounds): void {
+    if (bounds.leaderEpoch > this.#leaderEpoch && bounds.highWatermark < this.highWatermark) {
+      this.startOffset = this.stableOffset = this.highWatermark = this.acknowledgedEnd = 0;
+      this.#gaps.clear();
+    }
+    this.#leaderEpoch = Math.max(this.#leaderEpoch, bounds.leaderEpoch);
+    this.#isCompacted = bounds.compactedTo >= 0;
+    this.#noteOffsets(bounds);
+  }
+
+  #noteOffsets(offsets: Pick<Bounds, "startOffset" | "stableOffset" | "highWatermark">): void {
+    this.startOffset = Math.max(this.startOffset, offsets.startOffset);
+    this.stableOffset = Math.max(this.stableOffset, offsets.stableOffset);
+    this.highWatermark = Math.max(this.highWatermark, offsets.highWatermark);
+  }
+
+  #queryIfServed(query: QueryInput): Promise<QueryResult | null> {
+    return this.#lookups.query(query).catch((error: unknown) => {
+      if (error instanceof Unsupported) return null;
+      throw error;
+    });
+  }
+}
+
+function versionOf(found: FoundRecord): RemoteVersion {
+  return { offset: found.offset, timestamp: found.timestamp, isTombstone: found.value === null, found };
+}
+
+/** Without the key, which the caller knows. */
+function recordOf({ headers, offset, timestamp, value }: FoundRecord, wantsText: boolean): FetchedRecord {
+  const named =
+    headers.length === 0 ? NO_HEADERS : headers.map((each) => ({ ...each, key: lenientUtf8.decode(each.key) }));
+  const text = wantsText && value !== null ? plainTextOf(value, 0, value.length) : null;
+  return { offset, timestamp, key: null, value: text ?? value, headers: named } as FetchedRecord;
+}

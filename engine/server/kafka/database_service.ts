@@ -1,0 +1,23 @@
+import type { keyLookupRequest, keyLookupResponse } from "../../core/wire/api/1004_key_lookup.ts";
+import type { databaseWriteRequest, databaseWriteResponse } from "../../core/wire/api/1005_database_write.ts";
+import type {
+  maintainPartitionRequest,
+  maintainPartitionResponse,
+} from "../../core/wire/api/1006_maintain_partition.ts";
+import type { InputOf, ValueOf } from "../../core/wire/schema.ts";
+
+type Handler<Request, Response, Call> = (
+  request: ValueOf<Request>,
+  call: Call,
+) => Promise<Omit<InputOf<Response>, "throttleTimeMs">>;
+
+/** What the library's `connect` needs beyond Kafka's protocol. The handlers check their own permissions. */
+export interface DatabaseService<Call> {
+  readonly lookUp: Handler<typeof keyLookupRequest, typeof keyLookupResponse, Call>;
+  readonly write: Handler<typeof databaseWriteRequest, typeof databaseWriteResponse, Call>;
+  readonly maintain: Handler<typeof maintainPartitionRequest, typeof maintainPartitionResponse, Call>;
+  /** Ends the waits of requests. */
+  stop(): void;
+  /** After the last response. */
+  close(): Promise<void>;
+}
