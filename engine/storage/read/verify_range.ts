@@ -25,14 +25,28 @@ export function unverifiedFrom({ baseOffset, file, position }: FileRange): Bound
   return file.verified.endFrom(position) ?? { position, nextOffset: baseOffset };
 }
 
-/** Verifies the rest of a range on the event loop, if that is little and cached. Returns the verified end. */
+/**
+ * Verifies the rest of a range on the event loop, if that is cached, and either little or in a file without a watch.
+ * Returns the verified end.
+ */
 export function verifyCached(range: FileRange): number {
+  const { file, segment } = range;
   const start = unverifiedFrom(range);
-  const wanted = range.position + range.length - start.position;
-  if (wanted > INLINE_BYTES_MAX || range.file.verified.damagedAt === start.position) return start.position;
-  const length = Math.min(wanted + INLINE_SLACK_BYTES, range.segment.readableBytes - start.position);
-  const bytes = cachedBytes(range, start.position, length);
-  if (bytes !== null) take(range, verifierFrom(range, start), bytes, length);
+  const goal = range.position + range.length;
+  const wanted = goal - start.position;
+  if (file.verified.damagedAt === start.position) return start.position;
+  const verifier = verifierFrom(range, start);
+  if (file.verified.staysUnwatched && file.canVerifyNow(start.position, wanted)) {
+    // After a load, `verifyAgain` would do the same work. By then the trust in another file may have lapsed, so a busy
+    // broker would load and plan until the fetch times out.
+    for (const piece of cachedPieces(range, verifier, goal, segment.readableBytes)) {
+      take(range, verifier, piece, piece.length);
+    }
+  } else if (wanted <= INLINE_BYTES_MAX) {
+    const length = Math.min(wanted + INLINE_SLACK_BYTES, segment.readableBytes - start.position);
+    const bytes = cachedBytes(range, start.position, length);
+    if (bytes !== null) take(range, verifier, bytes, length);
+  }
   return unverifiedFrom(range).position;
 }
 
@@ -46,14 +60,19 @@ export function verifyAgain(range: FileRange): void {
   const verifier = new BatchVerifier({ position, nextOffset: baseOffset }, end);
   const first = loaded?.take()?.subarray(0, goal - position);
   if (first !== undefined) verifier.take(first, first.length);
+  for (const piece of cachedPieces(range, verifier, goal, end.position)) verifier.take(piece, piece.length);
+  if (verifier.verified.position < goal) file.verified.forget(verifier.verified.position, goal);
+}
+
+/** What `verifier` has to take next, until it is at `goal` or at a bad batch, or a piece is not cached. */
+function* cachedPieces(range: FileRange, verifier: BatchVerifier, goal: number, end: number): Generator<Uint8Array> {
   while (verifier.verified.position < goal && !verifier.isDamaged) {
     const wanted = Math.min(Math.max(goal, verifier.openEnd) - verifier.position, INLINE_BYTES_MAX);
     const count = Math.max(wanted + INLINE_SLACK_BYTES, verifier.neededBytes);
-    const bytes = cachedBytes(range, verifier.position, Math.min(count, end.position - verifier.position));
-    if (bytes === null) break;
-    verifier.take(bytes, bytes.length);
+    const bytes = cachedBytes(range, verifier.position, Math.min(count, end - verifier.position));
+    if (bytes === null) return;
+    yield bytes;
   }
-  if (verifier.verified.position < goal) file.verified.forget(verifier.verified.position, goal);
 }
 
 /** Valid until the next call. */

@@ -30,6 +30,11 @@ export interface SegmentFile extends FileReader {
   once<Result>(key: string, load: () => Promise<Result>): Promise<Result>;
   /** The batch at `position` is bad. Its pages up to `end` are evicted, because the disk's copy may be good. */
   noteDamage(position: number, end: number): void;
+  /**
+   * These bytes are cached, and no cold read is in flight, whose end would make them unverified again. Unlike
+   * `isResident`, it takes a miss for no sign of eviction.
+   */
+  canVerifyNow(position: number, length: number): boolean;
   /** How many of these bytes the file has, for sendfile. If none, `viewAt` has them. */
   storedLength(position: number, length: number): number;
   /** See FileTail. */
@@ -46,6 +51,7 @@ export class TailedFile implements SegmentFile {
   #tail: FileTail | null = null;
   #verified: VerifiedBytes | null = null;
   #loads: Map<string, Promise<unknown>> | null = null;
+  #coldReadCount = 0;
 
   constructor(file: DiskFile) {
     this.#file = file;
@@ -90,14 +96,17 @@ export class TailedFile implements SegmentFile {
   }
 
   /**
-   * Before a read off the loop. Returns what to call when it ends: if it goes to the disk, its readahead may bring back
-   * what is evicted while it is in flight.
+   * Runs a read off the loop, which calls `onRead` once it has its bytes: if it goes to the disk, its readahead may
+   * bring back what is evicted while it is in flight.
    */
-  #beginLoad(position: number, length: number): () => void {
+  #load(position: number, length: number, read: (onRead: () => void) => Promise<void>): Promise<void> {
     this.#mayLoad(position, length);
     const stored = this.storedLength(position, length);
     const isCold = this.#verified === null || this.#file.hasEvicted(position, stored, position, position + stored);
-    return isCold ? () => this.#missed(position, length) : ignore;
+    if (!isCold) return read(ignore);
+    const reading = read(() => this.#missed(position, length));
+    this.#coldReadCount++;
+    return reading.finally(() => this.#coldReadCount--);
   }
 
   /** After a miss, which may have started the kernel's readahead already. */
@@ -169,11 +178,12 @@ export class TailedFile implements SegmentFile {
   }
 
   #readStored(position: number, length: number, use: (bytes: Uint8Array) => void): Promise<void> {
-    const endLoad = this.#beginLoad(position, length);
-    return this.#file.readLater(position, length, (bytes) => {
-      endLoad();
-      use(bytes);
-    });
+    return this.#load(position, length, (onRead) =>
+      this.#file.readLater(position, length, (bytes) => {
+        onRead();
+        use(bytes);
+      }),
+    );
   }
 
   /** Completes a read that has got `count` bytes so far, if the tail goes on there. */
@@ -193,19 +203,25 @@ export class TailedFile implements SegmentFile {
     return count;
   }
 
-  isResident(position: number, length: number): boolean {
+  canVerifyNow(position: number, length: number): boolean {
+    return this.#coldReadCount === 0 && this.#isCached(position, length);
+  }
+
+  #isCached(position: number, length: number): boolean {
     const stored = this.storedLength(position, length);
-    if ((stored === 0 && length > 0) || this.#file.isResident(position, stored)) return true;
+    return (stored === 0 && length > 0) || this.#file.isResident(position, stored);
+  }
+
+  isResident(position: number, length: number): boolean {
+    if (this.#isCached(position, length)) return true;
     this.#missed(pageStartOf(position), length);
     return false;
   }
 
   warm(position: number, length: number, isExact?: boolean): Promise<void> {
-    return this.once(`warm ${position} ${length}`, async () => {
-      const endLoad = this.#beginLoad(position, length);
-      await this.#file.warm(position, length, isExact);
-      endLoad();
-    });
+    return this.once(`warm ${position} ${length}`, async () =>
+      this.#load(position, length, (onRead) => this.#file.warm(position, length, isExact).then(onRead)),
+    );
   }
 
   borrow(): number {

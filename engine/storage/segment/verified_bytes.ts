@@ -50,6 +50,7 @@ export class VerifiedBytes {
   #nowMs = 0;
   #watchedFrom = 0;
   #recheckCount = 0;
+  #staysUnwatched = false;
   #damage: { readonly position: number; readonly sinceMs: number } | null = null;
 
   constructor(file: WatchedFile) {
@@ -59,6 +60,11 @@ export class VerifiedBytes {
   /** Another process may have reloaded the verified bytes below it unnoticed. */
   get unwatchedBelow(): number {
     return this.#file.isWatched ? this.#watchedFrom : Infinity;
+  }
+
+  /** The last verification has left the file without a watch, so the next will most likely hold for one response. */
+  get staysUnwatched(): boolean {
+    return this.#staysUnwatched;
   }
 
   noteRecheck(): void {
@@ -120,6 +126,7 @@ export class VerifiedBytes {
       this.#watchedFrom = this.#runs.at(-1)?.position ?? 0;
       this.#file.watchOpens();
     }
+    this.#staysUnwatched = !this.#file.isWatched;
     const runs = this.#runs;
     let index = this.#indexAt(start);
     const before = index < 0 || runs[index]!.position < start ? null : runs[index]!;

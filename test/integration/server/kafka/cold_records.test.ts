@@ -10,8 +10,9 @@ import type { Offset, TimestampMs } from "../../../../engine/core/model/offsets.
 import { fetchRequest, fetchResponse } from "../../../../engine/core/wire/api/01_fetch.ts";
 import { listOffsetsRequest, listOffsetsResponse } from "../../../../engine/core/wire/api/02_list_offsets.ts";
 import { LeapingClock } from "../../../../engine/io/leaping_clock.ts";
-import { CacheTrust } from "../../../../engine/io/system/cache_trust.ts";
+import { CacheTrust, TRUST_MS } from "../../../../engine/io/system/cache_trust.ts";
 import { NodeDiskFile } from "../../../../engine/io/system/disk_node_file.ts";
+import { ResponsePlan } from "../../../../engine/server/kafka/fetch/response_plan.ts";
 import { SENDABLE_RANGES } from "../../../../engine/storage/read/verify_range.ts";
 import { TailedFile } from "../../../../engine/storage/segment/segment_file.ts";
 import { FADVISE_DONTNEED } from "../../../../native/native.ts";
@@ -75,10 +76,10 @@ async function evictBy(fd: number, flips: boolean): Promise<void> {
 }
 
 /** Files measure their trust by the machine's clock, which `clock` does not move. */
-function later(ms: number): Disposable {
+function later(ms: () => number): Disposable {
   const { hasLapsed } = CacheTrust.prototype;
   return spyOn(CacheTrust.prototype, "hasLapsed").mockImplementation(function (this: CacheTrust, nowMs) {
-    return hasLapsed.call(this, nowMs + ms);
+    return hasLapsed.call(this, nowMs + ms());
   });
 }
 
@@ -154,12 +155,13 @@ describe.skipIf(!native.capabilities.threads).each([30, 20_000, 300_000])("recor
     expect(await consume(0)).toEqual(STOPPED);
   });
 
-  test("nor one that has had it open since it was small", async () => {
+  test.each([0, 2 * TRUST_MS])("nor one that has had it open since it was small, %d ms later", async (ms) => {
     await fill(valueBytes, 1);
     const fd = openSync(path(), "r+");
     await fill(valueBytes, COUNT, 1);
     await evictBy(fd, true);
     readSync(fd, new Uint8Array(fstatSync(fd).size), { position: 0 });
+    using _ = later(() => ms);
     expect(await consume(0)).toEqual(STOPPED);
     closeSync(fd);
   });
@@ -219,16 +221,34 @@ test("the consumers of a tail share one read of a new batch", async () => {
   for (const each of consumers) each.close();
 });
 
+/** The kernel may evict the pages of any other file system at any time. */
+async function moveToMemory(): Promise<void> {
+  client.close();
+  await running.stop();
+  await start({}, mkdtempSync("/dev/shm/millrace-broker-"));
+  await createTopic(client, "t", 1);
+}
+
+test.skipIf(!native.capabilities.threads)(
+  "a cached file without a watch is served by one plan, even if its trust lapses before each",
+  async () => {
+    await moveToMemory();
+    await fill(200_000, 1);
+    using plans = spyOn(ResponsePlan.prototype, "add");
+    using _ = later(() => plans.mock.calls.length * 2 * TRUST_MS);
+    for (let count = 1; count <= 3; count++) {
+      expect(await consume(0, 1)).toEqual({ values: labels(0, 1), errorCode: 0 });
+      expect(plans).toHaveBeenCalledTimes(count);
+    }
+  },
+);
+
 describe.skipIf(!native.capabilities.threads)("40 MB", () => {
   const bytesOf = (calls: readonly (readonly [number, number, unknown])[]) =>
     calls.reduce((sum, [, length]) => sum + length, 0);
 
   test("that never left the page cache are not read, in any segment or an hour later", async () => {
-    // The kernel may evict the pages of any other file system at any time.
-    client.close();
-    await running.stop();
-    await start({}, mkdtempSync("/dev/shm/millrace-broker-"));
-    await createTopic(client, "t", 1);
+    await moveToMemory();
     const configs = [{ name: "segment.bytes", value: "15000000", configOperation: 0 }];
     const topic = { resourceType: 2, resourceName: "t", configs };
     await incrementalAlterConfigs(running.store, [topic], { validateOnly: false });
@@ -238,7 +258,7 @@ describe.skipIf(!native.capabilities.threads)("40 MB", () => {
     using inline = spyOn(TailedFile.prototype, "readCached");
     expect((await consume(0, 400)).values).toEqual(labels(0, 400));
     clock.leap(3_600_000);
-    using _ = later(3_600_000);
+    using _ = later(() => 3_600_000);
     client.close();
     client = await running.connect();
     expect((await consume(0, 400)).values).toEqual(labels(0, 400));
