@@ -4,6 +4,8 @@ import { fetchResponse } from "../../../core/wire/api/01_fetch.ts";
 import { encodeInto } from "../../../core/wire/codec.ts";
 import type { InputOf } from "../../../core/wire/schema.ts";
 import type { Writer } from "../../../core/wire/writer.ts";
+import { NO_RANGES } from "../../../storage/read/log_source.ts";
+import { PRESSED_FETCH_PARTITIONS_MAX } from "../../net/broker_limits.ts";
 import { FileHole } from "../../net/exchange.ts";
 import { encodeReplyInTurns } from "../call.ts";
 import type { Reply } from "../call.ts";
@@ -35,7 +37,7 @@ const FROM_FILES: RecordSource = {
 /** FetchResponse: encodes the last plan of a fetch around its file ranges, and notes what the client was told. */
 export class FetchResponse implements Reply {
   readonly #terms: FetchTerms;
-  readonly #planned: readonly Planned[];
+  #planned: readonly Planned[];
   readonly #topics: { topic: string; topicId: Uuid; partitions: PartitionAnswer[] }[] = [];
 
   constructor(terms: FetchTerms, planned: readonly Planned[]) {
@@ -45,6 +47,7 @@ export class FetchResponse implements Reply {
 
   writeBody(writer: Writer): void {
     const { call } = this.#terms;
+    this.#fitMemory();
     const isThrottled = this.#chargeQuota();
     const scratch = isPressed(this.#terms) ? NO_RECORDS : call.services.scratch;
     if (!isThrottled) this.#add(this.#planned, new GatheredRecords(scratch));
@@ -53,10 +56,23 @@ export class FetchResponse implements Reply {
 
   async encodeInTurns(): Promise<Reply> {
     const { call } = this.#terms;
+    this.#fitMemory();
     const isThrottled = this.#chargeQuota();
     const chunks = chunksOf(isThrottled ? [] : this.#planned);
     await requestTurn(call.services.clock).each(chunks, (chunk) => this.#add(chunk, FROM_FILES));
     return encodeReplyInTurns(call, fetchResponse, this.#response(isThrottled));
+  }
+
+  /** Fetches that one read or append has woken are all planned before the first of them counts for the memory. */
+  #fitMemory(): void {
+    if (!isPressed(this.#terms)) return;
+    let partitionsLeft = PRESSED_FETCH_PARTITIONS_MAX;
+    this.#planned = this.#planned.map((planned) => {
+      const { plan } = planned;
+      if (plan === null || plan.byteCount === 0 || partitionsLeft-- > 0) return planned;
+      const abortedTransactions = plan.abortedTransactions === null ? null : [];
+      return { ...planned, plan: { ...plan, ranges: NO_RANGES, byteCount: 0, abortedTransactions } };
+    });
   }
 
   /** True: its records are for later. */

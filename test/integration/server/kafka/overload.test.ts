@@ -1,5 +1,5 @@
 /** Tests backpressure and memory limits on a broker that receives more than it can write or send. */
-import { afterEach, describe, expect, test } from "bun:test";
+import { afterEach, describe, expect, spyOn, test } from "bun:test";
 import { connect } from "node:net";
 import type { Socket } from "node:net";
 import type { Client } from "../../../../engine/cluster/client/client.ts";
@@ -10,6 +10,10 @@ import { metadataRequest, metadataResponse } from "../../../../engine/core/wire/
 import { deleteTopicsRequest, deleteTopicsResponse } from "../../../../engine/core/wire/api/20_delete_topics.ts";
 import { encode } from "../../../../engine/core/wire/codec.ts";
 import { requestHeader } from "../../../../engine/core/wire/headers.ts";
+import { NodeDiskFile } from "../../../../engine/io/system/disk_node_file.ts";
+import { FetchCall } from "../../../../engine/server/kafka/fetch/fetch_call.ts";
+import { FetchResponse } from "../../../../engine/server/kafka/fetch/response.ts";
+import { TailedFile } from "../../../../engine/storage/segment/segment_file.ts";
 import { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { batchOf, native, startTestBroker, until } from "../../../support/broker/harness.ts";
 import type { TestBroker, TestBrokerOptions } from "../../../support/broker/harness.ts";
@@ -212,7 +216,8 @@ test("fetches that there is no memory to park are answered at once", async () =>
   await until(() => running.broker.parkedPartitions === 0, "their memory is free");
 });
 
-test("unread responses make later ones smaller, until their readers are disconnected", async () => {
+/** Its 200 partitions hold more than a socket takes, and 2 MiB are for responses. */
+async function startFilled(): Promise<Client> {
   await start({ properties: { "memory.budget.bytes": String(16 * MIB) } }, 200);
   const client = await newClient();
   for (let from = 0; from < 200; from += 20)
@@ -221,6 +226,11 @@ test("unread responses make later ones smaller, until their readers are disconne
       many(20, (at) => from + at),
       200_000,
     );
+  return client;
+}
+
+test("unread responses make later ones smaller, until their readers are disconnected", async () => {
+  const client = await startFilled();
   const served = async () => {
     const { responses } = await client.call({ request: fetchRequest, response: fetchResponse }, fetchOf(30), 12);
     return responses[0]!.partitions.filter(({ records }) => records!.length > 0).length;
@@ -233,6 +243,28 @@ test("unread responses make later ones smaller, until their readers are disconne
   expect(running.broker.memory.responseBytes).toBeLessThan(3 * MIB);
   await leapUntil(() => !running.broker.memory.isResponseMemoryFull, "stalled readers are gone");
   await until(async () => (clock.leap(500), await served()) === 30, "responses are whole again");
+});
+
+test("fetches that have waited for the same read stay within the response memory", async () => {
+  await startFilled();
+  running.store.partitions.find("t", 0)!.log.readableSegments[0]!.file.verified.forget(0, Infinity);
+  const { readLater } = TailedFile.prototype;
+  const disk = Promise.withResolvers<void>();
+  // A lapse would give some of them more to load than others.
+  using _trusted = spyOn(NodeDiskFile.prototype, "mayBeReloaded").mockReturnValue(false);
+  using evicted = spyOn(NodeDiskFile.prototype, "isResident").mockReturnValue(false);
+  using _ = spyOn(TailedFile.prototype, "readLater").mockImplementation(function (this: TailedFile, ...asked) {
+    return disk.promise.then(() => readLater.apply(this, asked));
+  });
+  using begun = spyOn(FetchCall.prototype, "begin");
+  using encoded = spyOn(FetchResponse.prototype, "writeBody");
+  many(60, () => send(framed(fetchOf(200, 2 ** 30))));
+  await until(() => begun.mock.calls.length === 60, "all have begun");
+  expect(encoded).not.toHaveBeenCalled();
+  evicted.mockRestore();
+  disk.resolve();
+  await until(() => encoded.mock.calls.length === 60, "all are answered");
+  expect(running.broker.memory.responseBytes).toBeWithin(MIB, 3 * MIB);
 });
 
 test.if(hasReactor)("a stalled consumer does not keep a deleted segment open", async () => {
