@@ -159,7 +159,7 @@ export class DirectoryUpkeep {
     this.#every(settings.highWatermarkIntervalMs, () =>
       this.#once("high watermarks", async () => {
         await this.#forActiveLogs((log) => {
-          // Until a replica has an entry, the loss of its first segment cannot be noticed.
+          // The first roll writes an entry, but a replica from Kafka or an earlier release may be past that.
           if (hasPeers && !checkpoints.hasLogStart(log.topic, log.partition)) this.#noteLogStart(log);
           this.#noteFront(log);
           this.#noteHighWatermark(log);

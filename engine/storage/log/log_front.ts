@@ -6,9 +6,9 @@ import type { LogParts } from "./log_parts.ts";
 /**
  * The records between a replica's log start offset and its first segment.
  *
- * A replica checkpoints a new start before retention deletes a segment, so a first segment above the checkpoint shows
- * that files were removed. The log then keeps its start, which followers take over from their leader, and refuses to
- * read the missing records until they are restored or deleted.
+ * A replica checkpoints its start before its first roll, and a new one before retention deletes a segment, so a first
+ * segment above the checkpoint shows that files were removed. The log then keeps its start, which followers take over
+ * from their leader, and refuses to read the missing records until they are restored or deleted.
  */
 export class LogFront {
   /** The log start offset is from a replica's checkpoint, and not a guess from the names of its files. */

@@ -66,6 +66,7 @@ export interface LogState extends FrontedLog {
   readonly config: LogConfig;
   readonly epochs: EpochHistory;
   readonly producers: ProducerState;
+  readonly front: { readonly explainedStart: Offset };
   readonly isOpen: boolean;
   readonly logStartOffset: Offset;
   readonly logEndOffset: Offset;

@@ -68,6 +68,26 @@ test("a follower restores its oldest segments, and serves them as the leader", (
   expect(harness.node(3).checkErrors()).toEqual([]);
 });
 
+test.each(["killed", "without power"])("a replica that is %s right after its first rolls notices the loss", (how) => {
+  const harness = new ClusterHarness(1, 3, { ...OFTEN, "replica.high.watermark.checkpoint.interval.ms": "3600000" });
+  harness.createTopic("t", [ALL], TOPIC);
+  for (const value of VALUES) harness.produce("t", value);
+  const node = harness.node(3);
+  if (how === "killed") node.kill();
+  else {
+    node.powerOff(new Chance(1));
+    node.powerOn();
+  }
+  removeOldestSegments(node.disk, "t-0", 3);
+  harness.world.wait(node.start());
+  const problems = problemsAt(harness, 3);
+  untilWhole(harness);
+  harness.elect("t", 3);
+  harness.produce("t", "later");
+  for (const id of ALL) expect(harness.valuesAt(id, "t")).toEqual([...VALUES, "later"]);
+  expect(problems).toEqual([expect.stringContaining("lacks the segments with offsets 0 to 2")]);
+});
+
 test("a short leader refuses the missing offsets, and keeps its start until a replica that is down returns", () => {
   const harness = filled({ "min.insync.replicas": "1" }, [1, 2]);
   harness.world.wait(harness.node(2).stop());

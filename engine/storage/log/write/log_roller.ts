@@ -4,7 +4,7 @@ import { isCompacted } from "../../../core/config/log_config.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../../../core/model/offsets.ts";
 import { ignore } from "../../../io/async/wait.ts";
 import type { Soon } from "../../../io/disk.ts";
-import { andThen, inOrder, unattended, waitFor } from "../../../io/file_steps.ts";
+import { andThen, inOrder, unattended, unlessDiskFault, waitFor } from "../../../io/file_steps.ts";
 import type { Steps } from "../../../io/file_steps.ts";
 import { SEGMENT_OFFSET_SPAN_MAX } from "../../segment/active_segment.ts";
 import type { LogEnvironment } from "../../segment/log_environment.ts";
@@ -82,10 +82,24 @@ export class LogRoller {
     if (baseOffset === this.#parts.segments.newest!.baseOffset) return this.#writer.drained();
     this.#parts.changes++;
     const rolled = this.#planSegment(baseOffset, () =>
-      inOrder(this.#parts.epochFile.storeIfLacking(), this.#parts.segments.roll(this.#log.producers)),
+      inOrder(
+        this.#checkpointStart(),
+        this.#parts.epochFile.storeIfLacking(),
+        this.#parts.segments.roll(this.#log.producers),
+      ),
     );
     // Nobody may be waiting, but the recovery point should move on.
     return andThen(rolled, () => this.#flushAside());
+  }
+
+  /**
+   * From its second segment on, a replica can lose its start and keep its end, which only the checkpoint shows (see
+   * LogFront). A checkpoint that cannot be written is reported and tried again, and must not stop appends.
+   */
+  *#checkpointStart(): Steps {
+    const { replica, segments } = this.#parts;
+    if (replica === null || segments.sealed.length > 0 || segments.active!.sizeBytes === 0) return;
+    yield* unlessDiskFault(waitFor(replica.persistLogStart(this.#log.front.explainedStart)));
   }
 
   #flushAside(): void {
