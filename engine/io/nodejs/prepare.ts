@@ -12,14 +12,15 @@ const permissions = (globalThis as { Deno?: { permissions: DenoPermissions } }).
 let hasWarned = false;
 
 /** Throws UsageError for permissions that Deno lacks, and warns once of a missing native library. */
-export function prepareRuntime({ listens, writes }: Needs): void {
-  const missing = ["read", "env", "sys", "ffi"].filter((name) => !isGranted(name));
+export function prepareRuntime({ isClient, listens, writes }: Needs): void {
+  const missing = ["read", "env", "sys", ...(isClient ? [] : ["ffi"])].filter((name) => !isGranted(name));
   // Deno does not enforce "write" and "net" for native code, so this function checks them.
   const path = () => (writes === "temporary" ? tmpdir() : writes!.dir);
   const knowsPath = writes !== "temporary" || !missing.includes("env");
   if (writes !== null && !isGranted("write", knowsPath ? path() : undefined)) missing.push("write");
   if (listens && !isGranted("net")) missing.push("net");
   if (missing.length > 0) throw refusal(missing);
+  if (isClient) return;
   // Other systems have only the portable build, so a warning would give nothing to act on.
   if (loadNative().build !== "off" || process.platform !== "linux") return;
   const [reason] = nativeFailures();

@@ -1,5 +1,14 @@
 /** The socket on which the owner of a data directory serves other processes of its user. */
-import { chmodSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { FILE_MODE } from "../../../native/file_modes.ts";
@@ -22,11 +31,13 @@ const HAS_PIPES = process.platform === "win32";
 export class DirectoryNet implements Net {
   readonly connectionsMax: number;
   readonly #path: string;
+  readonly #lock: { readonly path: string; readonly inode: number };
   #options: ListenOptions | null = null;
   #stop: (() => void) | null = null;
 
-  constructor(path: string, connectionsMax: number) {
+  constructor(path: string, lockPath: string, connectionsMax: number) {
     this.#path = path;
+    this.#lock = { path: lockPath, inode: statSync(lockPath).ino };
     this.connectionsMax = connectionsMax;
   }
 
@@ -51,6 +62,11 @@ export class DirectoryNet implements Net {
     this.#stop = await (pipe === null ? withShortPath(path, listen) : listen(pipe));
     if (pipe === null) chmodSync(path, FILE_MODE);
     else writeFileSync(path, pipe, { mode: FILE_MODE });
+  }
+
+  /** Cleaners of temporary files remove sockets. A directory with another lock file has been replaced as a whole. */
+  async rebindIfRemoved(): Promise<void> {
+    if (!existsSync(this.#path) && statSync(this.#lock.path).ino === this.#lock.inode) await this.bind();
   }
 
   #close(): void {

@@ -12,7 +12,8 @@ import { COMPARE_FLAGS, compare } from "./bench_compare.ts";
 import { PLAN_FLAGS, kindOf, planOf } from "./bench_flags.ts";
 import { benchWorld, checkPage, runFacts, writePage } from "./bench_world.ts";
 import type { Command, Flags, Terminal } from "../shell/command.ts";
-import { CONNECTION_FLAGS, connectionOf } from "../shell/connection_flags.ts";
+import { CONNECTION_FLAGS, withConnection } from "../shell/connection_flags.ts";
+import type { Connection } from "../shell/connection_flags.ts";
 
 const LOADS = LOAD_KINDS.join(", ");
 
@@ -84,15 +85,16 @@ async function bench(flags: Flags, positionals: readonly string[], terminal: Ter
   for (const name of Object.keys(COMPARE_FLAGS)) {
     if (flags.has(name)) throw new UsageError(`--${name} is for \`millrace bench compare\``);
   }
-  return load(planOf(kind, flags), flags, terminal);
+  const plan = planOf(kind, flags);
+  return withConnection(flags, (connection) => load(plan, connection, flags, terminal));
 }
 
-async function load(plan: LoadPlan, flags: Flags, terminal: Terminal): Promise<number> {
+async function load(plan: LoadPlan, connection: Connection, flags: Flags, terminal: Terminal): Promise<number> {
+  const { security, servers } = connection;
   checkPage(flags);
   const live = new LiveLine(plan, terminal);
   const facts = runFacts();
   const onSample = (sample: Live): void => live.draw(sample);
-  const { security, servers } = connectionOf(flags);
   const options = { ...benchWorld(flags, security), onSample, topicConfigs: {} };
   const session = await BenchSession.open(plan, servers, options);
   const result = await session.measure().finally(() => live.end()).catch(async (error: unknown) => {

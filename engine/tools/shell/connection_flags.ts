@@ -8,11 +8,14 @@ import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError, UsageError } from "../../core/model/errors.ts";
 import { readClientFile } from "./client_file.ts";
 import type { Flag, Flags } from "./command.ts";
+import type * as Directories from "./directory_server.ts";
 import { warningLine } from "./error_line.ts";
 import { securedSettings } from "./secure_folder.ts";
 import { ProcessTerminal } from "./terminal.ts";
 
 const DEFAULT_SERVER = "127.0.0.1:9092";
+/** A path with a separator, unless a scheme or a port comes before that. */
+const DIRECTORY = /^(?:\.\.?$|[^:]*[\\/]|[A-Za-z]:[\\/])/;
 
 /** What every command that speaks to a broker takes. */
 export const CONNECTION_FLAGS: Record<string, Flag> = {
@@ -20,7 +23,7 @@ export const CONNECTION_FLAGS: Record<string, Flag> = {
     kind: "text",
     short: "b",
     value: "HOST:PORT",
-    help: `brokers to connect to, comma-separated (default ${DEFAULT_SERVER})`,
+    help: `brokers, comma-separated, or a path such as ./data (default ${DEFAULT_SERVER})`,
   },
   "command-config": {
     kind: "text",
@@ -34,17 +37,31 @@ export interface Connection {
   readonly security: ClientSecurity;
 }
 
-/** Connects, calls `work`, and closes whatever happened. */
-export async function withCluster<Result>(
+/** Connects, calls `work`, and closes whatever happened. A Kafka script has no Connection, but connects by itself. */
+export function withCluster<Result>(
   flags: Flags,
-  work: (cluster: Cluster) => Promise<Result>,
+  work: (cluster: Cluster, connection: Connection | null) => Promise<Result>,
 ): Promise<Result> {
-  const cluster = await (flags.script?.connect() ?? connect(connectionOf(flags)));
-  try {
-    return await work(cluster);
-  } finally {
-    cluster.close();
-  }
+  const use = async (connection: Connection | null): Promise<Result> => {
+    const cluster = await (flags.script?.connect() ?? connect(connection!));
+    try {
+      return await work(cluster, connection);
+    } finally {
+      cluster.close();
+    }
+  };
+  return flags.script ? use(null) : withConnection(flags, use);
+}
+
+export async function withConnection<Result>(
+  flags: Flags,
+  work: (connection: Connection) => Promise<Result>,
+): Promise<Result> {
+  const named = flags.text("bootstrap-server");
+  if (named === undefined || !DIRECTORY.test(named)) return work(connectionOf(flags));
+  if (flags.has("command-config")) throw new UsageError("--command-config is for a broker: a directory has no login");
+  const { withDirectory } = require("./directory_server.ts") as typeof Directories;
+  return withDirectory(named, ({ dialer, servers }) => work({ servers, security: { dialer } }));
 }
 
 function connect({ security, servers }: Connection): Promise<Cluster> {

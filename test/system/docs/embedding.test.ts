@@ -11,6 +11,7 @@ const PAGES = {
     { name: "a job queue", said: /^send invoice\nstop\n$/ },
     { name: "a broker beside", said: /^127\.0\.0\.1:\d+ serves jobs and orders\n$/ },
   ],
+  "docs/develop/from-directory-to-cluster.md": [{ name: "a sale", said: /^99 left\n$/ }],
   "docs/develop/low-level-log.md": [
     { name: "append and read", said: /^0 \d+ signed up\n1 \d+ one\n2 \d+ two\n3 \d+ null\n$/ },
     { name: "a reader that remembers its position", said: /^order-1 placed\norder-1 paid\n$/ },

@@ -20,6 +20,8 @@ import { SharedDirectory } from "./shared_directory.ts";
 
 const OPTIONS = { timeout: null, compression: null, properties: null, logger: null, signal: null };
 const TIMEOUT_MS = 60_000;
+/** What other Kafka clients take. It must not become a local directory. */
+const ADDRESSES = /^[\w.[\]:-]+:\d+(?:,|$)/;
 
 export async function open(target: string, options: ConnectOptions): Promise<Connection> {
   requireKnown(options, OPTIONS);
@@ -33,6 +35,8 @@ export async function open(target: string, options: ConnectOptions): Promise<Con
   if (!isUrl && properties !== undefined) {
     throw new UsageError("properties are for a URL: every process that shares a directory has the same settings");
   }
+  if (ADDRESSES.test(target))
+    throw new UsageError(`write kafka://${target} for a server, or ./${target} for a directory`);
   const opening = keepingAlive(
     isUrl
       ? openServer(target, configTexts(properties ?? {}), machine, settings)
@@ -47,12 +51,18 @@ export async function open(target: string, options: ConnectOptions): Promise<Con
 async function openServer(url: string, properties: Record<string, string>, machine: Machine, settings: RemoteSettings) {
   prepareRuntime({ writes: null, listens: true, isClient: true });
   const server = serverOf(url, properties);
-  return RemoteBackend.connect(machine, server, { ...settings, clientId: server.clientId }).catch((error: unknown) => {
-    const { cause } = error as Error;
-    if (!(cause instanceof ConnectionLost)) throw error;
+  let backend: RemoteBackend | undefined;
+  try {
+    backend = await RemoteBackend.connect(machine, server, { ...settings, clientId: server.clientId });
+    if (server.login === undefined) await backend.requireAdmitted();
+    return backend;
+  } catch (error) {
+    await backend?.close(Promise.resolve());
+    const loss = [(error as Error).cause, error].find((each) => each instanceof ConnectionLost);
+    if (loss === undefined) throw error;
     const advice = "check the address, and whether the listener needs kafka+tls:// or a user";
-    throw new KafkaError(ErrorCode.NETWORK_EXCEPTION, `${cause.message}: ${advice}`, cause);
-  });
+    throw new KafkaError(ErrorCode.NETWORK_EXCEPTION, `${loss.message}: ${advice}`, loss);
+  }
 }
 
 export async function openDirectory(dir: string, machine: Machine, settings: RemoteSettings, signal?: AbortSignal) {

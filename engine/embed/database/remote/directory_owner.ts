@@ -1,24 +1,28 @@
 import type { Machine } from "../../../database/machine.ts";
 import { SharedEngine } from "../../../database/shared_engine.ts";
+import { ignore } from "../../../io/async/wait.ts";
+import type { Cancel } from "../../../io/clock.ts";
 import { DirectoryNet } from "../../../io/runtime/directory_socket.ts";
 import { systemPlatform } from "../../../io/runtime/system_platform.ts";
 import type { Node } from "../../../node/node.ts";
 import { startNode } from "../../../node/start_node.ts";
+import { LOCK_FILE } from "../../../storage/log/directory_names.ts";
 import { configOf } from "../../machine.ts";
 import { openDatabaseStore, retainEngine } from "../database.ts";
 
 /** DirectoryNet ignores the address. */
 const LISTENER = { listeners: "PLAINTEXT://127.0.0.1:0" };
+const SOCKET_CHECK_MS = 1_000;
 
 /** Holds a directory's lock, and serves it as a broker on the directory's socket. */
 export class DirectoryOwner {
   readonly #engine: SharedEngine;
-  readonly #net: DirectoryNet;
   #node: Node | null = null;
+  #stopChecking: Cancel = ignore;
+  #rebinding: Promise<void> = Promise.resolve();
 
-  private constructor(engine: SharedEngine, net: DirectoryNet) {
+  private constructor(engine: SharedEngine) {
     this.#engine = engine;
-    this.#net = net;
   }
 
   /** Rejects like `openDatabase`. */
@@ -27,14 +31,17 @@ export class DirectoryOwner {
     const engine = await retainEngine(store, machine);
     engine.reclaimer.start("all");
     const platform = systemPlatform();
-    const net = new DirectoryNet(socket, platform.netOf("broker").connectionsMax);
-    const owner = new DirectoryOwner(engine, net);
+    const owner = new DirectoryOwner(engine);
     try {
+      const net = new DirectoryNet(socket, `${dir}/${LOCK_FILE}`, platform.netOf("broker").connectionsMax);
       const config = configOf({ dir }, LISTENER);
       const openStore = async () => (store.retain(), store);
       const options = { config, dirs: [dir] as const, logger: machine.logger, listeners: config.listeners, openStore };
       owner.#node = await startNode({ ...platform, netOf: () => net }, options);
       await net.bind();
+      owner.#stopChecking = machine.clock.every(SOCKET_CHECK_MS, () => {
+        owner.#rebinding = owner.#rebinding.then(() => net.rebindIfRemoved()).catch(ignore);
+      });
       return owner;
     } catch (error) {
       await owner.stop();
@@ -42,13 +49,11 @@ export class DirectoryOwner {
     }
   }
 
-  rebind(): Promise<void> {
-    return this.#net.bind();
-  }
-
   /** Responds to the requests that have arrived, and then gives up the lock. */
   async stop(): Promise<void> {
+    this.#stopChecking();
     try {
+      await this.#rebinding;
       await this.#node?.stop();
     } finally {
       await this.#engine.release(Promise.resolve());

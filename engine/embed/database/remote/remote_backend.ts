@@ -5,6 +5,7 @@ import type { Codec } from "../../../core/model/compression.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { UsageError } from "../../../core/model/errors.ts";
 import type { KafkaError } from "../../../core/model/errors.ts";
+import { metadataRequest, metadataResponse } from "../../../core/wire/api/03_metadata.ts";
 import type { Machine } from "../../../database/machine.ts";
 import { closedError } from "../../../database/open_partition.ts";
 import type { RecordAddress } from "../../../database/records.ts";
@@ -90,6 +91,11 @@ export class RemoteBackend implements Backend {
     this.#readers = { requests: new LookupRequests(link), tails: new Tails(link) };
     this.#positions = new Positions(link);
     this.#writes = new WriteQueue(clock, new GroupSender(link, this.#positions).send);
+  }
+
+  /** A listener that wants a login closes the connection at the first request, which operations would repeat. */
+  async requireAdmitted(): Promise<void> {
+    await this.#link.cluster.any({ request: metadataRequest, response: metadataResponse }, { topics: [] });
   }
 
   requireWritable(): void {}

@@ -65,8 +65,6 @@ export class SharedDirectory implements Dialer {
   }
 
   async #claim(): Promise<void> {
-    // Somebody has removed the socket.
-    if (this.#owner !== null && !this.#isReleased) return this.#owner.rebind();
     if (CLAIMED.has(this.dir) || this.#isReleased) {
       throw new DataDirectoryError("LOCKED", `${this.dir} is held by another connection of this process`);
     }

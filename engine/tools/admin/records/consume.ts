@@ -2,7 +2,7 @@ import { crc32c } from "../../../../native/crc32c.ts";
 import type { Cluster, TopicPlace } from "../../../cluster/client/cluster.ts";
 import { ConnectionLost } from "../../../cluster/client/connection_lost.ts";
 import { FetchLoop } from "../../client/fetch_loop.ts";
-import type { WaitForBroker } from "../../client/fetch_loop.ts";
+import type { FetchedRecords, WaitForBroker } from "../../client/fetch_loop.ts";
 import { topicToCome } from "../../client/topic_wait.ts";
 import { SystemClock, pause } from "../../../io/clock.ts";
 import { NativeCodecs } from "../../../io/codecs/compression.ts";
@@ -10,8 +10,11 @@ import { UsageError } from "../../../core/model/errors.ts";
 import type { Offset } from "../../../core/model/offsets.ts";
 import type { Command, Flags, Terminal } from "../../shell/command.ts";
 import { CONNECTION_FLAGS, existingTopic, withCluster } from "../../shell/connection_flags.ts";
+import type { Connection } from "../../shell/connection_flags.ts";
 import { GroupReading } from "./consume_group.ts";
+import type * as KeyConsumer from "./consume_key.ts";
 import { offsetRange, wantedRange } from "./consume_range.ts";
+import type { OffsetRange } from "./consume_range.ts";
 import { decodingFormat } from "./decoding_format.ts";
 import { keySeparator } from "./key_separator.ts";
 import { RecordsOutput, jsonFormat, plainFormat } from "./records_output.ts";
@@ -35,6 +38,7 @@ export const consumeCommand: Command = {
       value: "ID",
       help: "join this consumer group, resume from its committed offsets, and commit",
     },
+    key: { kind: "text", value: "KEY", help: "print only the records of this key, found through the key index" },
     "from-beginning": { kind: "switch", help: "start at the earliest offset (default: latest)" },
     offset: {
       kind: "list",
@@ -96,10 +100,11 @@ and commits nothing that it has not printed.
 Examples:
   millrace consume --topic orders --from-beginning --registry http://localhost:8081
   millrace consume --topic events --from-beginning --exit-at-end
+  millrace consume -b ./data --topic users --key ada --from-beginning --exit-at-end
   millrace consume --topic events --offset 100 --max-messages 5 --json
   millrace consume --topic events --offset @1700000000000 --exit-at-end`,
   run: (flags, _positionals, terminal) =>
-    withCluster(flags, (cluster) => consume(cluster, flags, terminal)),
+    withCluster(flags, (cluster, connection) => consume(cluster, connection, flags, terminal)),
 };
 
 /** Shared by the readers of several topics. */
@@ -111,6 +116,8 @@ export interface Consumption {
 
 export interface TopicReading {
   readonly cluster: Cluster;
+  /** For `--key`. */
+  readonly connection?: Connection | null;
   readonly flags: Flags;
   readonly terminal: Terminal;
   readonly found: TopicToRead;
@@ -118,13 +125,21 @@ export interface TopicReading {
   readonly consumption: Consumption;
 }
 
-async function consume(cluster: Cluster, flags: Flags, terminal: Terminal): Promise<number> {
+async function consume(
+  cluster: Cluster,
+  connection: Connection | null,
+  flags: Flags,
+  terminal: Terminal,
+): Promise<number> {
   // Mistakes in the flags are reported before a topic is waited for.
   isolation(flags);
   flags.number("timeout-ms", 1);
   const left = flags.number("max-messages", flags.has("group") ? 1 : 0) ?? Number.POSITIVE_INFINITY;
   const name = flags.required("topic", "name the topic to read");
   wantedRange(flags);
+  if (flags.has("key") && (flags.has("group") || !isolation(flags))) {
+    throw new UsageError("--key reads committed records by itself: leave out --group and --isolation-level");
+  }
   const registry = registryOf(flags);
   const found = await topicToRead(cluster, name, flags, terminal);
   const stop = new AbortController();
@@ -139,7 +154,8 @@ async function consume(cluster: Cluster, flags: Flags, terminal: Terminal): Prom
     decodesKeys: flags.switch("decode-keys"),
     shouldWait: () => !hasEnd(flags) && !flags.has("timeout-ms") && !stop.signal.aborted,
   });
-  await consumeTopic({ cluster, flags, terminal, found, print, consumption: { left, stopped: stop.signal } });
+  const consumption = { left, stopped: stop.signal };
+  await consumeTopic({ cluster, connection, flags, terminal, found, print, consumption });
   return 0;
 }
 
@@ -150,19 +166,10 @@ export async function consumeTopic(reading: TopicReading): Promise<void> {
   if (groupId !== undefined) return consumeAsMember(reading, groupId);
   const partitions = wantedPartitions(topic, flags);
   const source = { cluster, topic, isNew, partitions, committedOnly: isolation(flags) };
-  const { ends, starts } = await offsetRange(source, wantedRange(flags), terminal);
+  const range = await offsetRange(source, wantedRange(flags), terminal);
   if (consumption.left === 0) return;
   const output = new RecordsOutput(terminal);
-  const loop = new FetchLoop(cluster, topic, starts, {
-    codecs: new NativeCodecs(),
-    crc32c,
-    committedOnly: isolation(flags),
-    idleMs: flags.number("timeout-ms", 1) ?? Number.POSITIVE_INFINITY,
-    ends: hasEnd(flags) ? ends : null,
-    isOver: () => consumption.stopped.aborted,
-    ...patience(flags, terminal),
-  });
-  for await (const { partition, records } of loop.records()) {
+  for await (const { partition, records } of recordsIn(range, reading)) {
     try {
       for (const record of records) {
         if (consumption.left === 0) break;
@@ -176,6 +183,25 @@ export async function consumeTopic(reading: TopicReading): Promise<void> {
     }
     if (consumption.left === 0) break;
   }
+}
+
+function recordsIn({ ends, starts }: OffsetRange, reading: TopicReading): AsyncIterable<FetchedRecords> {
+  const { cluster, connection, consumption, flags, found: { topic }, terminal } = reading;
+  const idleMs = flags.number("timeout-ms", 1) ?? Number.POSITIVE_INFINITY;
+  const key = connection ? flags.text("key") : undefined;
+  if (key !== undefined) {
+    const { recordsOfKey } = require("./consume_key.ts") as typeof KeyConsumer;
+    return recordsOfKey(connection!, { topic: topic.name, key, starts, ends, follows: !hasEnd(flags), idleMs });
+  }
+  return new FetchLoop(cluster, topic, starts, {
+    codecs: new NativeCodecs(),
+    crc32c,
+    committedOnly: isolation(flags),
+    idleMs,
+    ends: hasEnd(flags) ? ends : null,
+    isOver: () => consumption.stopped.aborted,
+    ...patience(flags, terminal),
+  }).records();
 }
 
 export interface TopicToRead {

@@ -12,9 +12,12 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { portOf, startSecured } from "../../../support/broker/secured.ts";
+import { certificatePath } from "../../../support/certificates.ts";
+import { expectNoLossAsOwnersChange } from "../../../support/connection/changing_owners.ts";
 import { blocksOf, readPage } from "../../../support/docs/pages.ts";
 import { NO_CLOUD } from "../../../support/no_cloud.ts";
-import { millrace } from "../../../support/programs/millrace.ts";
+import { Millrace, millrace } from "../../../support/programs/millrace.ts";
 import { mustRun, run } from "../../../support/programs/process.ts";
 import {
   BUN,
@@ -85,6 +88,38 @@ describe.each(RUNTIMES)("$name", ({ command }) => {
     const { stdout } = await mustRun([...command, "codecs.cjs", newDir(), "a"], { cwd, env: RUNTIME_ENV });
     expect(stdout).toMatch(/^(a \w+ true\n){5}$/);
   });
+
+  test("is a client with TLS, SASL and every codec, without the native library", async () => {
+    const broker = await startSecured();
+    const url = `kafka+tls://node:n@localhost:${portOf(broker, "BOTH")}?sasl.mechanism=PLAIN`;
+    const words = [...command.filter((word) => !/^--allow-(?:ffi|write)/.test(word)), "client.mjs"];
+    const env = { ...RUNTIME_ENV, ...(command !== DENO.command && { MILLRACE_NATIVE: "off" }) };
+    const ended = run([...words, url, certificatePath("authority")], { cwd, env });
+    const { stderr, stdout } = await ended.finally(() => broker.stop());
+    expect(stdout + stderr).toMatch(/^(\w+ true\n){5}$/);
+  });
+});
+
+test("all runtimes share a directory", async () => {
+  const program = join(cwd, "shared_writer.mjs");
+  cpSync(join(ROOT, "test/support/connection/shared_writer.mjs"), program);
+  // Four commands and three endings give each runtime each ending.
+  const commands = [...RUNTIMES, BUN].map(({ command }) => [...command, program]);
+  await expectNoLossAsOwnersChange(newDir(), commands);
+});
+
+test("the program of docs/develop/from-directory-to-cluster.md goes on where it was, under a broker", async () => {
+  const { text } = blocksOf(readPage("docs/develop/from-directory-to-cluster.md"), "ts")[0]!;
+  const dataDir = newDir();
+  writeFileSync(join(cwd, "sale.mts"), text);
+  const sell = async (DATABASE: string): Promise<string[]> => {
+    const options = { cwd, env: { ...RUNTIME_ENV, DATABASE } };
+    await Promise.all(RUNTIMES.map(({ command }) => mustRun([...command, "sale.mts"], options)));
+    return (await mustRun([...NODE.command, "sale.mts"], options)).stdout.split("\n");
+  };
+  expect(await sell(dataDir)).toEqual(["96 left", ""]);
+  const server = await Millrace.start({ dataDir });
+  expect(await sell(`kafka://${server.address}`).finally(() => server.stop())).toEqual(["92 left", ""]);
 });
 
 // Each waits for the retries of its request.

@@ -1,0 +1,12 @@
+// `client.mjs URL CA_FILE` appends one record in each codec through `connect`, and prints whether it reads them back.
+import { connect } from "millrace";
+
+const [url, ca] = process.argv.slice(2);
+const [name, value] = [crypto.randomUUID(), "안녕".repeat(20_000)];
+for (const compression of ["none", "gzip", "snappy", "lz4", "zstd"]) {
+  const db = await connect(url, { compression, properties: { "ssl.ca.location": ca } });
+  const topic = await db.topic(name);
+  const { offset } = await topic.append({ key: compression, value }, { ifLastOffset: null });
+  const { value: read } = await topic.read({ from: offset }).next();
+  console.log(compression, read.value === value && (await topic.get(compression)).value === value);
+}

@@ -1,0 +1,85 @@
+/** What only a URL has: logins, lost responses, and brokers that go away. */
+import { expect, test } from "bun:test";
+import { UnknownOutcomeError, connect } from "../../../../engine/embed/index.ts";
+import type { ConnectionTopic } from "../../../../engine/embed/index.ts";
+import { TRUST, portOf, startSecured } from "../../../support/broker/secured.ts";
+import { nodes } from "../../../support/connection/places.ts";
+import { freePort } from "../../../support/programs/process.ts";
+
+const valuesOf = (topic: ConnectionTopic<unknown>) => Array.fromAsync(topic.read(), ({ value }) => value);
+
+test("TLS and SASL, from the URL and from properties", async () => {
+  const broker = await startSecured();
+  const at = (listener: string) => `localhost:${portOf(broker, listener)}`;
+  try {
+    for (const [url, properties] of [
+      [`kafka+tls://${at("TLS")}`, TRUST],
+      [`kafka://alice:wonder%20land@${at("LOGIN")}?sasl.mechanism=PLAIN`, {}],
+      [`kafka+tls://bob:b%22ob@${at("BOTH")}`, { ...TRUST, "sasl.mechanism": "PLAIN" }],
+    ] as const) {
+      await using db = await connect(url, { properties });
+      const topic = await db.topic("urls");
+      await topic.append({ key: "last", value: url });
+      expect((await topic.get("last"))?.value).toBe(url);
+    }
+    const refusal = await connect(`kafka://alice:guess@${at("LOGIN")}?sasl.mechanism=PLAIN`).catch((error) => error);
+    expect([refusal.code, refusal.message.includes("guess")]).toEqual(["SASL_AUTHENTICATION_FAILED", false]);
+    await expect(connect(`kafka+tls://${at("TLS")}`)).rejects.toThrow("certificate");
+    await expect(connect(`kafka://${at("LOGIN")}`)).rejects.toThrow("or a user");
+  } finally {
+    await broker.stop();
+  }
+});
+
+test.each([
+  ["kafka://", "write the URL as kafka://HOST:PORT"],
+  ["kafka://user:se/cr%et@host:1", "write the URL as"],
+  ["kafka://127.0.0.1:1?acks=1", "acks: connect takes the properties"],
+  ["kafka://127.0.0.1:1?ssl.ca.location=x", "begin the URL with kafka+tls://"],
+  ["postgres://127.0.0.1:1/shop", "kafka://"],
+  ["127.0.0.1:9092", "kafka://127.0.0.1:9092"],
+  ["localhost:9092,localhost:9093", "kafka://localhost:9092,localhost:9093"],
+  [undefined, 'connect("./data")'],
+])("%s is refused", async (target, advice) => {
+  await expect(connect(target!)).rejects.toMatchObject({ code: "USAGE", message: expect.stringContaining(advice) });
+});
+
+test("a port on which nothing listens is named", async () => {
+  const address = `127.0.0.1:${freePort()}`;
+  await expect(connect(`kafka://${address}`)).rejects.toThrow(address);
+});
+
+test("a lost response, a refusal and a new leader double no write", async () => {
+  await using place = await nodes(3);
+  await using db = await connect(place.target);
+  const [topic, other] = [await db.topic("events"), await db.topic("other")];
+  place.kit.loseNextAnswer();
+  await topic.append({ value: 1 });
+  place.kit.failNextProduce("NOT_ENOUGH_REPLICAS");
+  await topic.append({ value: 2 });
+  place.kit.loseNextAnswer({ api: "EndTxn" });
+  await db.atomic().append(topic, { value: 3 }).append(other, { value: 3 }).commit();
+  await place.kit.moveLeader("events");
+  await topic.append({ key: "k", value: 4 }, { ifLastOffset: null });
+  expect([await valuesOf(topic), await valuesOf(other), place.kit.pendingFaults]).toEqual([[1, 2, 3, 4], [3], 0]);
+}, 60_000);
+
+test("writes and followers outlast a restart, and a signal ends their wait", async () => {
+  await using place = await nodes(1);
+  await using db = await connect(place.target);
+  const topic = await db.topic("events");
+  await topic.append({ value: "first" });
+  const followed = Array.fromAsync(topic.follow({ key: "k", limit: 1 }));
+  await place.kit.stopBroker();
+  const kept = topic.append({ key: "k", value: "kept" });
+  const signal = AbortSignal.timeout(50);
+  const ended = await Promise.allSettled([topic.get("k", { signal }), db.topic("other", { signal })]);
+  expect(ended).toMatchObject([{ reason: signal.reason }, { reason: signal.reason }]);
+  await expect(topic.append({ value: "withdrawn" }, { signal: AbortSignal.timeout(1) })).rejects.not.toBeInstanceOf(
+    UnknownOutcomeError,
+  );
+  await place.kit.startBroker();
+  await kept;
+  expect(await followed).toMatchObject([{ value: "kept" }]);
+  expect(await valuesOf(topic)).toEqual(["first", "kept"]);
+}, 60_000);
