@@ -39,7 +39,7 @@ function loadCodec<Package>(name: string, load: () => Package): Package {
     return load();
   } catch (cause) {
     const advice =
-      "reinstall Millrace with its optional dependencies; for the single executable, " +
+      "reinstall Millrace with its optional dependencies; on Deno, pass --allow-ffi; for the single executable, " +
       "set TMPDIR to a writable directory that is not mounted noexec";
     const message = `this installation cannot load its ${name} codec: ${advice}`;
     throw new KafkaError(ErrorCode.UNSUPPORTED_COMPRESSION_TYPE, message, cause);

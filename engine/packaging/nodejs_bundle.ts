@@ -59,6 +59,8 @@ export async function bundleForNodejs({ entry, outFile, plugins = [] }: BundleOp
     target: "node",
     format: "cjs",
     packages: "external",
+    // The lines stay short, because Node.js prints the one that threw.
+    minify: { syntax: true },
     banner: `${PRELUDE}\n${neighbors(dirname(outFile))}`,
     define: {
       "process.nextTick": "runtimeNextTick",

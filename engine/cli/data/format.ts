@@ -18,7 +18,7 @@ import type { Command, Flags, Terminal } from "../../tools/shell/command.ts";
 import { warningLine } from "../../tools/shell/error_line.ts";
 import { isScram, scramCredential } from "../../tools/shell/scram_text.ts";
 import { checkDirectoryNames, readServerConfig } from "../../tools/shell/server_properties.ts";
-import { systemReason } from "../../tools/shell/system_reason.ts";
+import { systemReason } from "../../io/system/system_reason.ts";
 import { metadataVersionName, releaseLevel } from "../../tools/shell/metadata_versions.ts";
 import { METADATA_VERSION_DEFAULT } from "../../cluster/metadata/record_versions.ts";
 import { formatFurtherDirectories } from "./format_further.ts";

@@ -12,7 +12,7 @@ import { endOf, hostsOf, makeIdentity } from "../../io/pki/certificates.ts";
 import type { Command, Flags, Terminal } from "../../tools/shell/command.ts";
 import { networkAddresses } from "../../io/system/network_addresses.ts";
 import { SECURE_FOLDER } from "../../tools/shell/secure_folder.ts";
-import { systemReason } from "../../tools/shell/system_reason.ts";
+import { systemReason } from "../../io/system/system_reason.ts";
 import { markSecured } from "./secured_directory.ts";
 
 /** `millrace secure`: generates everything that a broker needs on an untrusted network. */

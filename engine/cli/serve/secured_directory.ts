@@ -7,7 +7,7 @@ import { UsageError } from "../../core/model/errors.ts";
 import { systemDisk } from "../../io/system/disk_system.ts";
 import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
 import { DEFAULT_DIRECTORY, SECURED_FILE } from "../../storage/log/directory_names.ts";
-import { systemReason } from "../../tools/shell/system_reason.ts";
+import { systemReason } from "../../io/system/system_reason.ts";
 
 /** Does nothing before the directory is formatted. A failure only warns: a full disk must not prevent a start. */
 export function markSecured(dir: string, warn: (text: string) => void): void {

@@ -15,7 +15,7 @@ import { UsageError } from "../../core/model/errors.ts";
 import { crc32c } from "../../../native/crc32c.ts";
 import type { Flags } from "../shell/command.ts";
 import { Signals } from "../shell/signals.ts";
-import { systemReason } from "../shell/system_reason.ts";
+import { systemReason } from "../../io/system/system_reason.ts";
 import { releaseVersion } from "../../io/system/version.ts";
 
 export function benchWorld(

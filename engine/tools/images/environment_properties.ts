@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import type { Variables } from "../../core/config/jvm_options.ts";
 import { UsageError } from "../../core/model/errors.ts";
-import { systemReason } from "../shell/system_reason.ts";
+import { systemReason } from "../../io/system/system_reason.ts";
 import type { HostEnvironment } from "./host_environment.ts";
 import { checkKafkaVariables, isProperty } from "./image_variables.ts";
 import { imageLogDirs, warnOfUnusedData } from "./image_volumes.ts";

@@ -2,7 +2,7 @@
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { formatProperties } from "../../core/config/properties.ts";
 import { UsageError } from "../../core/model/errors.ts";
-import { systemReason } from "../shell/system_reason.ts";
+import { systemReason } from "../../io/system/system_reason.ts";
 import { isInImage, textOrNull } from "./host_environment.ts";
 import type { HostEnvironment } from "./host_environment.ts";
 import { BITNAMI_CONFIG_FOLDER, GENERATED_HEADER } from "./kafka_images.ts";

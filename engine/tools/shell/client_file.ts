@@ -1,17 +1,13 @@
 /** Reads the file of `--command-config`, written for Kafka's Java client or for librdkafka. */
-import { readFileSync, readdirSync, statSync } from "node:fs";
-import { join } from "node:path";
 import { planClient } from "../client/client_properties.ts";
-import type { ClientPlan } from "../client/client_properties.ts";
-import { readClientSecurity } from "../../cluster/client/client_security.ts";
+import { plannedSecurity } from "../client/planned_security.ts";
 import type { ClientSecurity } from "../../cluster/client/client_security.ts";
-import { LITERAL_PROPERTIES, PEM_FILES } from "../client/librdkafka_properties.ts";
+import { LITERAL_PROPERTIES } from "../client/librdkafka_properties.ts";
 import { withProvidedValues } from "../../io/system/resolved_properties.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { formatProperties } from "../../core/config/properties.ts";
 import { misreadingText } from "../../core/config/properties_file.ts";
 import { readPropertiesFile } from "./properties_file.ts";
-import { systemReason } from "./system_reason.ts";
 
 export interface ClientFile {
   readonly security: ClientSecurity;
@@ -49,7 +45,7 @@ export function clientFileOf(
   try {
     const plan = planClient(withProvidedValues(properties), namedServers);
     for (const text of plan.warnings) warn(`${place}: ${text}`);
-    return { security: securityOf(plan), servers: plan.servers };
+    return { security: plannedSecurity(plan), servers: plan.servers };
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
     throw new UsageError(`${place}: ${error.message}`, { cause: error });
@@ -66,41 +62,4 @@ export function inJavaSyntax(bytes: Buffer): Buffer {
       return formatProperties([[name, Buffer.from(value, "latin1").toString().trim()]]).replace(/\n$/, "");
     });
   return Buffer.from(text, "latin1");
-}
-
-function securityOf(plan: ClientPlan): ClientSecurity {
-  const settings = new Map(plan.settings);
-  for (const [javaName, name] of plan.usesTls ? plan.sources : []) {
-    if (PEM_FILES.includes(name)) settings.set(javaName, readPem(name, settings.get(javaName)!));
-  }
-  try {
-    return readClientSecurity((name) => settings.get(name) ?? null);
-  } catch (error) {
-    if (!(error instanceof UsageError)) throw error;
-    const asWritten = error.message.replace(/[a-z]+(\.[a-z]+)+/g, (name) => plan.sources.get(name) ?? name);
-    throw new UsageError(asWritten, { cause: error });
-  }
-}
-
-/** The CAs may also be a directory of files, as OpenSSL keeps them. */
-export function readPem(name: string, path: string): string {
-  let text: string;
-  try {
-    const isDirectory = name === "ssl.ca.location" && statSync(path).isDirectory();
-    text = (isDirectory ? filesIn(path) : [path]).map((file) => readFileSync(file, "latin1")).join("\n");
-  } catch (error) {
-    throw new UsageError(`${name}=${path}: ${systemReason(error)}`, { cause: error });
-  }
-  // An empty text would count as not set, and the system's CAs would be trusted.
-  if (!text.includes("-----BEGIN ")) throw new UsageError(`${name}=${path}: it holds no PEM text`);
-  return text;
-}
-
-/** Lists only the files named by subject hash, because OpenSSL trusts no others. */
-function filesIn(dir: string): string[] {
-  const names = readdirSync(dir).filter((name) => /^[\da-f]{8}\.\d+$/.test(name));
-  if (names.length === 0) throw new Error("name a file, or run `openssl rehash` on this directory");
-  return names
-    .map((name) => join(dir, name))
-    .filter((path) => statSync(path, { throwIfNoEntry: false })?.isFile() === true);
 }

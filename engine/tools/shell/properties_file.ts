@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { UsageError } from "../../core/model/errors.ts";
 import { parsePropertiesFile } from "../../core/config/properties_file.ts";
 import type { PropertiesFile } from "../../core/config/properties_file.ts";
-import { systemReason } from "./system_reason.ts";
+import { systemReason } from "../../io/system/system_reason.ts";
 
 /** `flag` is null for a positional argument. Throws UsageError if the file is unreadable, invalid or empty. */
 export function readPropertiesFile(

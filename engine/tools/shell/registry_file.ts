@@ -2,7 +2,8 @@ import { UsageError } from "../../core/model/errors.ts";
 import { withProvidedValues } from "../../io/system/resolved_properties.ts";
 import { registrySettings } from "../client/registry/registry_settings.ts";
 import type { RegistrySettings } from "../client/registry/registry_settings.ts";
-import { inJavaSyntax, readPem } from "./client_file.ts";
+import { readPem } from "../../io/system/pem_file.ts";
+import { inJavaSyntax } from "./client_file.ts";
 import { readPropertiesFile } from "./properties_file.ts";
 
 /** Combines the URL in `--FLAG` with the properties of a client file. Throws UsageError. */

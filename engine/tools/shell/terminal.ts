@@ -5,7 +5,7 @@ import { SystemClock } from "../../io/clock.ts";
 import { keepingAlive } from "../../io/keep_alive.ts";
 import type { Terminal } from "./command.ts";
 import { LogOutput, writerOf } from "./log_output.ts";
-import { systemReason } from "./system_reason.ts";
+import { systemReason } from "../../io/system/system_reason.ts";
 
 /** Whoever read standard output has closed it, as `head` does: nothing is left to be done. */
 export class OutputClosed extends Error {

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { UsageError } from "../../core/model/errors.ts";
 import { textEncodingOf } from "../../core/model/text_encoding.ts";
-import { systemReason } from "./system_reason.ts";
+import { systemReason } from "../../io/system/system_reason.ts";
 
 /**
  * Reads a UTF-8 or UTF-16 file, with or without a byte-order mark. Throws UsageError, which for invalid UTF-8 names the

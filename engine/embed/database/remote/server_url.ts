@@ -1,8 +1,8 @@
-import { readClientSecurity } from "../../../cluster/client/client_security.ts";
 import { parseServers } from "../../../cluster/client/server_address.ts";
 import { UsageError } from "../../../core/model/errors.ts";
 import { SYSTEM_DIALER } from "../../../io/runtime/dialer.ts";
 import { planClient } from "../../../tools/client/client_properties.ts";
+import { plannedSecurity } from "../../../tools/client/planned_security.ts";
 import type { Server } from "./remote_backend.ts";
 
 /** A URL of the standard has one host. */
@@ -37,8 +37,7 @@ export function serverOf(url: string, properties: Readonly<Record<string, string
   if (tls === undefined && given.keys().some((name) => name.startsWith("ssl."))) {
     throw new UsageError("the properties ssl.* need TLS: begin the URL with kafka+tls://");
   }
-  const { settings, warnings } = planClient(given, servers);
-  if (warnings.length > 0) throw new UsageError(warnings.join("; "));
-  const security = readClientSecurity((name) => settings.get(name) ?? null);
-  return { dialer: SYSTEM_DIALER, ...security, servers, clientId: given.get("client.id") ?? "millrace" };
+  const plan = planClient(given, servers);
+  if (plan.warnings.length > 0) throw new UsageError(plan.warnings.join("; "));
+  return { dialer: SYSTEM_DIALER, ...plannedSecurity(plan), servers, clientId: given.get("client.id") ?? "millrace" };
 }

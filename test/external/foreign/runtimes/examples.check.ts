@@ -92,11 +92,21 @@ describe.each(RUNTIMES)("$name", ({ command }) => {
   test("is a client with TLS, SASL and every codec, without the native library", async () => {
     const broker = await startSecured();
     const url = `kafka+tls://node:n@localhost:${portOf(broker, "BOTH")}?sasl.mechanism=PLAIN`;
-    const words = [...command.filter((word) => !/^--allow-(?:ffi|write)/.test(word)), "client.mjs"];
-    const env = { ...RUNTIME_ENV, ...(command !== DENO.command && { MILLRACE_NATIVE: "off" }) };
-    const ended = run([...words, url, certificatePath("authority")], { cwd, env });
-    const { stderr, stdout } = await ended.finally(() => broker.stop());
-    expect(stdout + stderr).toMatch(/^(\w+ true\n){5}$/);
+    const saidWithout = async (permissions: RegExp, env: object): Promise<string> => {
+      const words = [...command.filter((word) => !permissions.test(word)), "client.mjs", url];
+      const { stderr, stdout } = await run([...words, certificatePath("authority")], {
+        cwd,
+        env: { ...RUNTIME_ENV, ...env },
+      });
+      return stdout + stderr;
+    };
+    try {
+      expect(await saidWithout(/-write/, { MILLRACE_NATIVE: "off" })).toMatch(/^(\w+ true\n){5}$/);
+      if (command !== DENO.command) return;
+      expect(await saidWithout(/-write|-ffi/, {})).toMatch(/^(\w+ true\n){3}.*snappy.*--allow-ffi/);
+    } finally {
+      await broker.stop();
+    }
   });
 });
 

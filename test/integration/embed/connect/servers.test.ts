@@ -15,7 +15,10 @@ test("TLS and SASL, from the URL and from properties", async () => {
     for (const [url, properties] of [
       [`kafka+tls://${at("TLS")}`, TRUST],
       [`kafka://alice:wonder%20land@${at("LOGIN")}?sasl.mechanism=PLAIN`, {}],
-      [`kafka+tls://bob:b%22ob@${at("BOTH")}`, { ...TRUST, "sasl.mechanism": "PLAIN" }],
+      [
+        `kafka+tls://bob:b%22ob@${at("BOTH")}`,
+        { "ssl.ca.location": TRUST["ssl.truststore.location"], "sasl.mechanism": "PLAIN" },
+      ],
     ] as const) {
       await using db = await connect(url, { properties });
       const topic = await db.topic("urls");
