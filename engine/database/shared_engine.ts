@@ -4,11 +4,13 @@ import { durabilityOf } from "../core/config/durability.ts";
 import { ErrorCode } from "../core/model/error_code.ts";
 import { KafkaError } from "../core/model/errors.ts";
 import { Lifetime } from "../io/async/lifetime.ts";
+import { within } from "../io/async/wait.ts";
 import type { Cancel } from "../io/clock.ts";
 import { keepingAlive } from "../io/keep_alive.ts";
 import { Coordinators } from "../server/kafka/coordinators.ts";
+import { DeletedKeys } from "../storage/log/deleted_keys.ts";
 import { hasMissedNothing } from "../storage/log/skipped_front.ts";
-import { whenLoaded } from "../storage/segment/pending_read.ts";
+import { KeyPrefix } from "./keys/index_part.ts";
 import type { SearchKey } from "./keys/index_part.ts";
 import type { Partition } from "../storage/partition/partition.ts";
 import type { Machine } from "./machine.ts";
@@ -101,11 +103,38 @@ export class SharedEngine implements Engine {
     return this.#partitions.has(partition);
   }
 
-  /** For a reader below the log start, of all records or of a key. Throws KafkaError. */
-  hasMissedNothing({ partition }: OwnedPartition, offset: number, _key: SearchKey | null): Promise<boolean> {
-    const { scanner } = this.store.environment;
-    const look = (): boolean => scanner.run(false, () => hasMissedNothing(partition.log, scanner, offset));
-    return keepingAlive(whenLoaded(partition.log.dir, look));
+  /**
+   * Whether a reader at `offset`, of all records or of a key, would have got none of the deleted ones. After a call
+   * with a key, the partition notes the keys that it deletes. Rejects with KafkaError: REQUEST_TIMED_OUT if that
+   * takes longer than `waitMs`, and goes on in the background.
+   */
+  hasMissedNothing(target: OwnedPartition, offset: number, key: SearchKey | null, waitMs?: number): Promise<boolean> {
+    const { log } = target.partition;
+    const lacksKey = async (wanted: SearchKey): Promise<boolean> => {
+      if (offset >= log.logStartOffset) return this.keepDeletedKeys(target).then(() => offset >= log.logStartOffset);
+      const lacks = this.#deletedKeysOf(target).lacks(wanted.bytes, wanted instanceof KeyPrefix, offset);
+      if (waitMs === undefined) return lacks;
+      return within(this.machine.clock, waitMs, lacks, () => {
+        throw new KafkaError(ErrorCode.REQUEST_TIMED_OUT, `the deleted keys of ${target.name} are being read`);
+      });
+    };
+    const decide = async (): Promise<boolean> =>
+      (key !== null && (await lacksKey(key))) || hasMissedNothing(log, this.store.environment.scanner, offset);
+    return keepingAlive(decide());
+  }
+
+  keepDeletedKeys(target: OwnedPartition): Promise<void> {
+    return this.#deletedKeysOf(target).keep();
+  }
+
+  /** Deletes all that the partition stores about keys. */
+  async dropIndex(target: OwnedPartition): Promise<void> {
+    await target.dropIndex();
+    await this.#deletedKeysOf(target).drop();
+  }
+
+  #deletedKeysOf({ partition }: OwnedPartition): DeletedKeys {
+    return DeletedKeys.of(partition.log, this.store.environment);
   }
 
   open(partition: Partition): OwnedPartition {

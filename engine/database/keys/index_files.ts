@@ -10,7 +10,7 @@ import { DiskFault } from "../../core/model/errors.ts";
 import type { DiskFile } from "../../io/disk.ts";
 import { scans } from "../../io/scans.ts";
 import { DIRECTORY_SETTINGS_DEFAULTS } from "../../storage/directory/directory_upkeep.ts";
-import { KEY_INDEX_FILE } from "../../storage/log/directory_names.ts";
+import { DELETED_KEYS_FILE, KEY_INDEX_FILE } from "../../storage/log/directory_names.ts";
 import type { Machine } from "../machine.ts";
 import type { SourcePartition } from "../source_partition.ts";
 import { QuickReads } from "./quick_reads.ts";
@@ -178,5 +178,6 @@ export class IndexFiles {
 
 export function indexPaths({ isGone, log: { dir, disk } }: SourcePartition): string[] {
   if (isGone || !disk.isDirectory(dir)) return [];
-  return disk.list(dir).flatMap((name) => (name.startsWith(KEY_INDEX_FILE) ? `${dir}/${name}` : []));
+  const isOfIndex = (name: string): boolean => name.startsWith(KEY_INDEX_FILE) && !name.startsWith(DELETED_KEYS_FILE);
+  return disk.list(dir).flatMap((name) => (isOfIndex(name) ? `${dir}/${name}` : []));
 }

@@ -64,7 +64,8 @@ export class DatabaseServer implements Service {
     await (await this.#served).engine.release(Promise.resolve()).catch(refusalOf);
   }
 
-  async #begin({ reclaimer, store }: SharedEngine, target: OwnedPartition, upkeep: number): Promise<void> {
+  async #begin(engine: SharedEngine, target: OwnedPartition, upkeep: number): Promise<void> {
+    const { reclaimer, store } = engine;
     const last = this.#cleanUps.get(target);
     if (upkeep === Upkeep.AWAIT_CLEAN_UP) {
       if (last === undefined) throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "no clean-up was started here");
@@ -72,7 +73,7 @@ export class DatabaseServer implements Service {
     }
     spendReserveIfFull(store);
     if (upkeep === Upkeep.FREE_RESERVE) return;
-    if (upkeep === Upkeep.DROP_INDEX) return target.dropIndex();
+    if (upkeep === Upkeep.DROP_INDEX) return engine.dropIndex(target);
     if (upkeep !== Upkeep.CLEAN_UP) throw invalid(`there is no upkeep of kind ${upkeep}`);
     if (last?.hasStarted === false) return last.done;
     const run = (): Promise<void> => ((next.hasStarted = true), cleanUp(store, reclaimer, target));

@@ -124,11 +124,12 @@ export class LookupCall {
   }
 
   /** A replica that has led or followed in a later epoch has that in its log, even if it has restarted since. */
-  #testimony(target: OwnedPartition, { role, topicId }: PartitionLookup): Findings {
+  #testimony(target: OwnedPartition, { queries, role, topicId }: PartitionLookup): Findings {
     const { index, isGone, leaderEpoch, log } = target.partition;
     const known = this.#served.engine.image.topicById(topicId)?.partitions[index]?.leaderEpoch;
     if (isGone || known === undefined) return { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, ...NO_FINDINGS };
     if (role === Role.INDEXING_WITNESS && target.indexInUse === null) void target.index?.follow();
+    if (queries.some(({ kind }) => kind === QueryKind.MISSED_NOTHING)) void this.#served.engine.keepDeletedKeys(target);
     const latest = Math.max(known, leaderEpoch, log.epochs.latestEpoch);
     return { errorCode: ErrorCode.NONE, leaderEpoch: latest, ...NO_FINDINGS };
   }

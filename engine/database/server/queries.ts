@@ -7,7 +7,7 @@ import type { FoundRecord, Query, QueryResult } from "../../core/wire/api/1004_k
 import type { Soon } from "../../io/disk.ts";
 import { andThen } from "../../io/file_steps.ts";
 import { utf8Of } from "../../io/text_bytes.ts";
-import { SearchKey, binaryOf, bytesOf } from "../keys/index_part.ts";
+import { KeyPrefix, SearchKey, binaryOf, bytesOf } from "../keys/index_part.ts";
 import { latestRecordOf } from "../keys/latest_record.ts";
 import { readKey } from "../keys/read_key.ts";
 import type { RecordLocation } from "../keys/record_location.ts";
@@ -18,6 +18,8 @@ import type { SharedEngine } from "../shared_engine.ts";
 /** A response is full at this size. Reads that have begun still go into it. */
 const RESPONSE_BYTES = 4 << 20;
 const RECORD_OVERHEAD_BYTES = 24;
+/** Later responses on the connection wait as long. */
+const DELETED_KEYS_WAIT_MS = 20;
 const EMPTY = new Uint8Array(0);
 const NO_HEADERS: FoundRecord["headers"] = [];
 const ALONE = { wantsText: false, upcoming: [] };
@@ -55,7 +57,9 @@ export class Queries {
   async answer(target: OwnedPartition, query: Query, key: SearchKey | null): Promise<Result> {
     if (query.count < 1 || query.count > QUERY_COUNT_MAX) throw invalid(`count is not from 1 to ${QUERY_COUNT_MAX}`);
     if (query.kind === QueryKind.MISSED_NOTHING) {
-      return { records: [], isComplete: await this.#engine.hasMissedNothing(target, query.from, key) };
+      const wanted = key !== null && query.isPrefix ? new KeyPrefix(key.bytes) : key;
+      const isComplete = await this.#engine.hasMissedNothing(target, query.from, wanted, DELETED_KEYS_WAIT_MS);
+      return { records: [], isComplete };
     }
     if (key === null) throw invalid("the query needs a key");
     if (query.kind === QueryKind.LATEST) return { records: [await this.latest(target, key, query.withRecords)] };

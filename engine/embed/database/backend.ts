@@ -102,7 +102,7 @@ export interface Target {
   offsetNear(timestamp: number, stop: Stop): Promise<number | null>;
   /** Whether a record at or after `offset` may have made compaction remove an older one. */
   isCompactedBeyond(offset: number): Soon<boolean>;
-  /** For a position below the oldest record: whether its reader would have got none of the deleted ones. */
+  /** Whether a reader at `offset` would have got none of the deleted records. A call with a key keeps the evidence. */
   hasMissedNothing(offset: number, key: SearchKey | null): Soon<boolean>;
   /** False if this process knows that the partition has not reached the offset. */
   mayHave(offset: number): boolean;

@@ -57,8 +57,15 @@ export class StoredPosition implements TopicPosition {
   /** Where a read of all records, or those of a key, continues. Undefined stands for the oldest record. */
   async resumeOffset(target: Target, key: SearchKey | null): Promise<number | undefined> {
     const saved = this.state.savedOffset(target.index);
-    if (saved === undefined || saved >= target.startOffset) return saved;
-    return (await target.hasMissedNothing(saved, key)) ? target.startOffset : saved;
+    // This makes the partition note the keys that it deletes, for the next read.
+    if (key !== null) await target.hasMissedNothing(target.startOffset, key);
+    if (saved === undefined) return undefined;
+    let offset = saved;
+    // More records may be deleted during the call.
+    for (let start = target.startOffset; offset < start; [offset, start] = [start, target.startOffset]) {
+      if (!(await target.hasMissedNothing(offset, key))) return saved;
+    }
+    return offset;
   }
 
   /** Spares most saves their search for markers. */

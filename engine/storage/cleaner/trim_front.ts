@@ -5,6 +5,7 @@ import { BATCH_HEADER_BYTES, leaderEpochOf, maxTimestampOf, stampBatch } from ".
 import { runSoon } from "../../io/file_steps.ts";
 import { scans } from "../../io/scans.ts";
 import type { Log } from "../log/log.ts";
+import { DeletedKeys } from "../log/deleted_keys.ts";
 import { noteSkippedFront } from "../log/skipped_front.ts";
 import { emptyBatch } from "../segment/empty_batch.ts";
 import type { HeaderScanner } from "../segment/header_scanner.ts";
@@ -48,6 +49,7 @@ export async function trimFront(
   });
   if (position <= 0) return;
   await runSoon(noteSkippedFront(log, scanner, baseOffset));
+  await DeletedKeys.of(log, environment).beforeDeletion(baseOffset);
   guard(old);
   const { codecs, unpackedBytesMax } = environment;
   const reader = new CleanReader({

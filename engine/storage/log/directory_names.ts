@@ -123,6 +123,9 @@ export const WITNESS_NOTE_FILE = "millrace.fsynced";
 /** Begins the names of a key index's files in a partition's directory: see database/keys/index_files.ts. */
 export const KEY_INDEX_FILE = "millrace.keys";
 
+/** See deleted_keys.ts. What ignores or removes the files of a key index does the same with this one. */
+export const DELETED_KEYS_FILE = `${KEY_INDEX_FILE}.skipped`;
+
 /** See io/runtime/directory_socket.ts. Kafka ignores a file of this name. */
 export const SOCKET_FILE = "millrace.socket";
 

@@ -4,6 +4,7 @@ import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import { ignore } from "../../io/async/wait.ts";
 import type { Soon } from "../../io/disk.ts";
 import { type Steps, waitFor } from "../../io/file_steps.ts";
+import { DeletedKeys } from "./deleted_keys.ts";
 import type { LogFront } from "./log_front.ts";
 import type { LogParts } from "./log_parts.ts";
 import type { LogTiering } from "./log_tiering.ts";
@@ -97,6 +98,9 @@ export class LogRetention {
     if (frontCheckpoint !== null) yield* waitFor(frontCheckpoint.persistFronts());
     if (movesFirst) yield* waitFor(this.#persistStart());
     else if (!wasOffloaded) yield* this.#noteSkipped(count);
+    if (!wasOffloaded && log.isOpen) {
+      yield* waitFor(DeletedKeys.of(log, this.#parts.environment).beforeDeletion(segments.all[count]!.baseOffset));
+    }
     if (!log.isOpen) return 0;
     log.activate();
     this.#parts.changes++;

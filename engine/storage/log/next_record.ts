@@ -32,7 +32,10 @@ export function skipToRecord(log: SearchedLog, scanner: HeaderScanner, from: Off
   }
 }
 
-function isAborted(log: SearchedLog, { attributes, baseOffset, producerId }: HeaderScanner): boolean {
+export function isAborted(
+  log: SearchedLog,
+  { attributes, baseOffset, producerId }: Pick<HeaderScanner, "attributes" | "baseOffset" | "producerId">,
+): boolean {
   if ((attributes & TRANSACTIONAL_BIT) === 0) return false;
   return log.abortedTransactions(baseOffset, (baseOffset + 1) as Offset).some((each) => each.producerId === producerId);
 }

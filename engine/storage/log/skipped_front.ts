@@ -11,7 +11,13 @@ import { PagesEvicted, whenLoaded } from "../segment/pending_read.ts";
 import { positionOf } from "../segment/segment_lookup.ts";
 import { skipToRecord } from "./next_record.ts";
 import type { SearchedLog } from "./next_record.ts";
-import { SKIPPED_NOTE_FILE, formatSkippedNote, readSkippedNote } from "./skipped_note.ts";
+import {
+  SKIPPED_NOTE_FILE,
+  formatSkippedNote,
+  parseSkippedNote,
+  readNoteFile,
+  readSkippedNote,
+} from "./skipped_note.ts";
 import type { SkippedRange } from "./skipped_note.ts";
 
 export interface FrontedLog extends SearchedLog {
@@ -19,17 +25,19 @@ export interface FrontedLog extends SearchedLog {
   readonly disk: Disk;
   readonly isOpen: boolean;
   readonly logStartOffset: Offset;
+  readonly logEndOffset: Offset;
   flush(): Promise<void>;
 }
 
 /** The binary search works on 32 bits. */
 const OFFSETS_MAX = 2 ** 30;
 
-/** Whether only markers and aborted records lay between `offset` and the log start. Throws KafkaError. */
-export function hasMissedNothing(log: FrontedLog, scanner: HeaderScanner, offset: number): boolean {
-  const note = readSkippedNote(log.disk, log.dir);
+/** Whether only markers and aborted records lay between `offset` and the log start. Rejects with KafkaError. */
+export async function hasMissedNothing(log: FrontedLog, scanner: HeaderScanner, offset: number): Promise<boolean> {
+  const note = parseSkippedNote(await readNoteFile(log.disk, `${log.dir}/${SKIPPED_NOTE_FILE}`));
   const from = note !== null && offset >= note.from ? Math.max(offset, note.to) : offset;
-  return skipToRecord(log, scanner, from as Offset, log.logStartOffset) >= log.logStartOffset;
+  const look = (): boolean => skipToRecord(log, scanner, from as Offset, log.logStartOffset) >= log.logStartOffset;
+  return whenLoaded(log.dir, () => scanner.run(false, look));
 }
 
 /**

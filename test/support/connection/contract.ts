@@ -200,6 +200,29 @@ export function describeConnection(name: string, start: () => Place | Promise<Pl
         expect(await valuesOf(topic.read())).toEqual([]);
       });
 
+    test("the position of a key or a prefix stays valid until one of its own records is deleted", async () => {
+      const topic = await newTopic<number>();
+      const position = await topic.position(topic.name);
+      const read = (options: { key: string } | { prefix: string }) =>
+        valuesOf(topic.read({ ...options, from: position })).catch((error: { code: string }) => error.code);
+      await position.save(await topic.append({ key: "quiet/1", value: 0 }));
+      expect(await read({ key: "quiet/1" })).toEqual([]);
+      await topic.append(range(5).map((value) => ({ key: `busy/${value}`, value })));
+      await topic.deleteBefore(await topic.endOffset());
+      await topic.cleanUp();
+      await topic.append({ key: "quiet/1", value: 1 });
+      const readers = [{ key: "quiet/1" }, { prefix: "quiet/" }, { key: "busy/" }, { key: "busy/1" }, { prefix: "b" }];
+      expect(await Promise.all(readers.map(read))).toEqual([
+        [1],
+        [1],
+        [],
+        "OFFSET_OUT_OF_RANGE",
+        "OFFSET_OUT_OF_RANGE",
+      ]);
+      await topic.deleteBefore(await topic.endOffset());
+      expect(await read({ key: "quiet/1" })).toBe("OFFSET_OUT_OF_RANGE");
+    });
+
     test("conditions see tombstones, ignore markers, and let one racer win", async () => {
       const [topic, other] = [await newTopic<number | null>(), await newTopic()];
       const racers = range(20).map((value) => codeOf(topic.append({ key: "a", value }, { ifLastOffset: null })));

@@ -31,7 +31,10 @@ export const QueryKind = {
   HISTORY: 1,
   /** Up to `count` keys in [key, toKey), with all those that have records below `to`. */
   KEYS: 2,
-  /** Whether a reader at `from`, of `key` if there is one, has missed none of the deleted records. */
+  /**
+   * Whether a reader at `from`, of `key` if there is one, has missed none of the deleted records. From then on the
+   * replica notes the keys that it deletes, and so does a witness that gets this query.
+   */
   MISSED_NOTHING: 3,
 } as const;
 
@@ -67,6 +70,8 @@ export const keyLookupRequest = message({
         withRecords: bool({ default: false }),
         /** Otherwise records that were deleted from the range are OFFSET_OUT_OF_RANGE. */
         skipsDeleted: bool({ default: false }),
+        /** MISSED_NOTHING: the reader wants all keys that begin with `key`. */
+        isPrefix: bool({ default: false }),
       }),
     }),
   }),

@@ -112,7 +112,7 @@ export class LocalTopic implements BackendTopic {
 
   async dropIndex(): Promise<void> {
     spendReserveIfFull(this.#context.owner.store);
-    for (const { source } of this.all) await source.dropIndex();
+    for (const { source } of this.all) await this.#context.owner.dropIndex(owned(source));
   }
 }
 

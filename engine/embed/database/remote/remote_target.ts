@@ -1,6 +1,14 @@
+import { ErrorCode } from "../../../core/model/error_code.ts";
 import type { RecordHeader } from "../../../core/model/records.ts";
 import { EARLIEST, LATEST } from "../../../core/wire/api/02_list_offsets.ts";
-import { NO_RECORD, QUERY_COUNT_MAX, QueryKind } from "../../../core/wire/api/1004_key_lookup.ts";
+import {
+  NO_RECORD,
+  QUERY_COUNT_MAX,
+  QueryKind,
+  Role,
+  keyLookupRequest,
+  keyLookupResponse,
+} from "../../../core/wire/api/1004_key_lookup.ts";
 import type { FoundRecord, QueryResult } from "../../../core/wire/api/1004_key_lookup.ts";
 import type { KeyVersion } from "../../../database/key_lookup.ts";
 import { KeyPrefix, binaryOf, bytesOf } from "../../../database/keys/index_part.ts";
@@ -71,6 +79,7 @@ export class RemoteTarget implements Target, FetchedPartition {
   readonly #lookups: Lookups;
   /** Where stretches without a record end, by where they begin. */
   readonly #gaps = new Map<number, number>();
+  readonly #toldWitnesses = new Set<number>();
   #tail: Tail | null = null;
   #leaderEpoch = -1;
   #isCompacted = false;
@@ -173,9 +182,26 @@ export class RemoteTarget implements Target, FetchedPartition {
   }
 
   async hasMissedNothing(offset: number, key: SearchKey | null): Promise<boolean> {
-    const bytes = key === null || key instanceof KeyPrefix ? null : key.bytes;
-    const result = await this.#queryIfServed({ kind: QueryKind.MISSED_NOTHING, key: bytes, from: offset });
+    const isPrefix = key instanceof KeyPrefix;
+    const query = { kind: QueryKind.MISSED_NOTHING, key: key?.bytes ?? null, isPrefix, from: offset };
+    const result = await this.#queryIfServed(query);
+    if (result !== null && key !== null) for (const nodeId of this.route.isr) void this.#tellWitness(nodeId, query);
     return result?.isComplete === true;
+  }
+
+  /** Any replica may be the leader at the next read, and then needs its own evidence. */
+  async #tellWitness(nodeId: number, query: QueryInput): Promise<void> {
+    if (nodeId === this.route.nodeId || this.#toldWitnesses.has(nodeId)) return;
+    this.#toldWitnesses.add(nodeId);
+    const [topicId, call] = [this.route.topic.place.id, { request: keyLookupRequest, response: keyLookupResponse }];
+    const partitions = [{ topicId, partition: this.index, role: Role.WITNESS, keys: [], queries: [query] }];
+    try {
+      const client = await this.#link.cluster.broker(nodeId, "keys");
+      if ((await client.call(call, { maxWaitMs: 0, partitions })).partitions[0]!.errorCode === ErrorCode.NONE) return;
+    } catch {
+      // The next read tries again.
+    }
+    this.#toldWitnesses.delete(nodeId);
   }
 
   /** The write of a position checks it. */
