@@ -23,6 +23,8 @@ const LOAD_MS_MAX = 3_600_000;
 /** By partition. Null is stored as Kafka's -1 for no offset, so that the group stays marked as a position. */
 export type NewOffsets = ReadonlyMap<number, number | null>;
 
+export type MetadataAt = (partition: number, offset: number | null) => string;
+
 export function requirePositionName(name: string): void {
   if (typeof name !== "string" || name === "") throw new UsageError("a position needs a name");
   if (!name.isWellFormed() || Buffer.byteLength(name) > NAME_BYTES_MAX) {
@@ -90,14 +92,14 @@ export class GroupOffsets {
   }
 
   /** Throws KafkaError if the group refuses the commit, or a new position does not fit into memory. */
-  plan(offsets: NewOffsets, metadata: string | null): readonly StateRecord[] {
+  plan(offsets: NewOffsets, metadataAt: MetadataAt | null): readonly StateRecord[] {
     const groupId = this.#groupId;
     const { id, name } = this.#topic;
     const partitions = [...offsets].map(([partition, offset]) => ({
       partition,
       offset: offset ?? -1,
       leaderEpoch: -1,
-      metadata,
+      metadata: metadataAt?.(partition, offset) ?? null,
     }));
     const commit = {
       groupId,

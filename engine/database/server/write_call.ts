@@ -5,7 +5,7 @@ import { ANY_OFFSET, NO_OFFSET_EXPECTED, WRITE_ITEMS_MAX } from "../../core/wire
 import type { databaseWriteRequest, databaseWriteResponse } from "../../core/wire/api/1005_database_write.ts";
 import type { ValueOf } from "../../core/wire/schema.ts";
 import { within } from "../../io/async/wait.ts";
-import { POSITION_METADATA_PREFIX, positionOffset } from "../../server/coordinators/group/committed_offset.ts";
+import { positionMetadata, positionOffset } from "../../server/coordinators/group/committed_offset.ts";
 import type { AnswerOf, Call } from "../../server/kafka/call.ts";
 import { ADDS_SINCE_VERSION, verifyTransaction } from "../../server/kafka/handlers/produce_verification.ts";
 import { READ_GROUP, READ_TOPIC, WRITE_ID, WRITE_TOPIC } from "../../server/security/needs.ts";
@@ -111,14 +111,14 @@ export class WriteCall {
     if (topic.partitions[partition] === undefined) throw invalid(`${topic.name} has no partition ${partition}`);
     const [stored, metadata] = [
       new StoredOffsets(this.#served.engine, name, topic),
-      POSITION_METADATA_PREFIX + topicId,
+      positionMetadata(topicId, topic.partitions[partition].leaderEpoch),
     ];
     const verify = (): void => {
-      const actual = positionOffset(stored.get(partition), metadata);
+      const actual = positionOffset(stored.get(partition), topicId);
       if (expected !== ANY_OFFSET && expected !== (actual ?? NO_OFFSET_EXPECTED)) throw new ConflictError("", actual);
     };
     const guarded = expected === ANY_OFFSET ? [] : [partition];
-    return stored.planSave({ offsets: new Map([[partition, offset]]), metadata, guarded, verify });
+    return stored.planSave({ offsets: new Map([[partition, offset]]), metadataAt: () => metadata, guarded, verify });
   }
 
   async #prepareBatches(): Promise<void> {

@@ -3,7 +3,7 @@ import { endOfTick } from "../../io/async/turn.ts";
 import type { CommittedOffset } from "../../server/coordinators/group/committed_offset.ts";
 import type { StateRecord } from "../../server/coordinators/runtime/state_machine.ts";
 import { GroupOffsets } from "../group_offsets.ts";
-import type { NewOffsets } from "../group_offsets.ts";
+import type { MetadataAt, NewOffsets } from "../group_offsets.ts";
 import type { OwnedPartition } from "../owned_partition.ts";
 import type { Ordered, PositionSave } from "./write.ts";
 import type { Store } from "../../cluster/store/store.ts";
@@ -20,7 +20,7 @@ interface Owner {
 
 export interface OffsetsChange {
   readonly offsets: NewOffsets;
-  readonly metadata: string;
+  readonly metadataAt: MetadataAt;
   /** The partitions whose stored offsets `verify` looks at. */
   readonly guarded: readonly number[];
   /** Throws ConflictError. */
@@ -61,7 +61,7 @@ export class StoredOffsets implements Ordered {
       prepare: () => this.#stabilize(),
       verify: () => {
         change.verify();
-        records = this.#group.plan(change.offsets, change.metadata);
+        records = this.#group.plan(change.offsets, change.metadataAt);
       },
       planned: () => ({ partition: this.#group.partition, records }),
       append: (producer, nowMs) => {

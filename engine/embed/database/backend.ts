@@ -2,7 +2,7 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { RecordInput } from "../../core/model/records.ts";
 import type { ConflictError } from "../../database/conflict_error.ts";
-import type { NewOffsets } from "../../database/group_offsets.ts";
+import type { MetadataAt, NewOffsets } from "../../database/group_offsets.ts";
 import type { KeyVersion } from "../../database/key_lookup.ts";
 import type { BinaryKey, KeyRange, SearchKey } from "../../database/keys/index_part.ts";
 import type { Watch } from "../../database/keys/pending_keys.ts";
@@ -59,10 +59,18 @@ export interface BackendTopic {
   stableEnds(targets: readonly Target[], stop: Stop | undefined, isNeeded: boolean): Promise<number[]>;
   /** Calls `listener` when partitions may have been added, or the topic deleted. */
   onChange(listener: () => void): Cancel;
-  /** By partition. Null stands for the oldest record. */
-  loadPosition(position: Position): Promise<(number | null)[]>;
+  /** By partition. */
+  loadPosition(position: Position): Promise<Place[]>;
   cleanUp(): Promise<void>;
   dropIndex(): Promise<void>;
+}
+
+/** Where a position is in one partition. */
+export interface Place {
+  /** Null stands for the oldest record. */
+  readonly offset: number | null;
+  /** See `Target.epochBefore`. */
+  readonly leaderEpoch: number;
 }
 
 export type KeyEntry = readonly [key: BinaryKey, version: KeyVersion];
@@ -104,6 +112,10 @@ export interface Target {
   isCompactedBeyond(offset: number): Soon<boolean>;
   /** Whether a reader at `offset` would have got none of the deleted records. A call with a key keeps the evidence. */
   hasMissedNothing(offset: number, key: SearchKey | null): Soon<boolean>;
+  /** A leader epoch that no record before the offset exceeds. -1 if this process knows none. */
+  epochBefore(offset: number): number;
+  /** Where the records of later leader epochs begin. Null if that is not known. */
+  endOfEpoch(leaderEpoch: number): Soon<number | null>;
   /** False if this process knows that the partition has not reached the offset. */
   mayHave(offset: number): boolean;
   /** Steps over transaction markers and aborted records, as far as they are known. */
@@ -170,8 +182,8 @@ export type Condition = KeyCondition | EndCondition;
 export interface Position {
   readonly name: string;
   readonly topic: BackendTopic;
-  /** Stored with its offsets. */
-  readonly metadata: string;
+  /** Stored with an offset. */
+  readonly metadataAt: MetadataAt;
 }
 
 export interface Save {

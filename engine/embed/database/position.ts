@@ -68,6 +68,14 @@ export class StoredPosition implements TopicPosition {
     return offset;
   }
 
+  /** The offset from which the log has lost records before the position. Null if it is not known to have lost any. */
+  async divergenceIn(target: Target): Promise<number | null> {
+    const [saved, epoch] = [this.state.savedOffset(target.index), this.state.savedEpoch(target.index)];
+    if (saved === undefined || epoch < 0) return null;
+    const end = await target.endOfEpoch(epoch);
+    return end !== null && end < saved ? end : null;
+  }
+
   /** Spares most saves their search for markers. */
   noteChunk(partition: number, records: readonly { readonly offset: number }[]): void {
     const [from, to] = [records[0]!.offset, records.at(-1)!.offset + 1];

@@ -1,17 +1,20 @@
 import { assert } from "../../core/base/assert.ts";
 import { ConflictError } from "../../database/conflict_error.ts";
-import type { NewOffsets } from "../../database/group_offsets.ts";
-import { POSITION_METADATA_PREFIX } from "../../server/coordinators/group/committed_offset.ts";
-import type { BackendTopic, Position, Save } from "./backend.ts";
+import type { MetadataAt, NewOffsets } from "../../database/group_offsets.ts";
+import { positionMetadata } from "../../server/coordinators/group/committed_offset.ts";
+import type { BackendTopic, Position, Save, Target } from "./backend.ts";
 
 /** What one position object has loaded and saved. It differs from the stored offsets once somebody else moves them. */
 export class PositionState implements Position {
   readonly topic: BackendTopic;
   readonly name: string;
-  readonly metadata: string;
   readonly #saved = new Map<number, number | null>();
+  /** By partition: the leader epoch that goes with the saved offset. */
+  readonly #epochs = new Map<number, number>();
   /** Its own saves that are appended and not durable yet, oldest first. */
   readonly #unsettled: Map<number, number | null>[] = [];
+  /** As of the last save, which may end after the deletion of the topic. */
+  #targets: readonly Target[] = [];
   #readerCount = 0;
   /** Several loops have read from this object at the same time, so they may hold the same records. */
   #isShared = false;
@@ -25,11 +28,21 @@ export class PositionState implements Position {
   constructor(topic: BackendTopic, name: string) {
     this.topic = topic;
     this.name = name;
-    this.metadata = POSITION_METADATA_PREFIX + topic.id;
   }
 
   async load(): Promise<void> {
-    (await this.topic.loadPosition(this)).forEach((offset, partition) => this.#saved.set(partition, offset));
+    for (const [partition, { leaderEpoch, offset }] of (await this.topic.loadPosition(this)).entries()) {
+      this.#saved.set(partition, offset);
+      this.#epochs.set(partition, leaderEpoch);
+    }
+  }
+
+  readonly metadataAt: MetadataAt = (partition, offset) =>
+    positionMetadata(this.topic.id, offset === null ? -1 : this.#targets[partition]!.epochBefore(offset));
+
+  /** -1 if none was saved. */
+  savedEpoch(partition: number): number {
+    return this.#epochs.get(partition) ?? -1;
   }
 
   /** Undefined if nothing was saved for the partition. */
@@ -58,6 +71,7 @@ export class PositionState implements Position {
   /** With `firsts`, the lowest processed offset by partition, the save fails if another has moved the position. */
   planSave(offsets: NewOffsets, firsts: ReadonlyMap<number, number> | null): Save {
     const own = new Map(offsets);
+    this.#targets = this.topic.all;
     return {
       position: this,
       offsets,
@@ -80,6 +94,7 @@ export class PositionState implements Position {
     this.#unsettled.splice(at, 1);
     for (const [partition, offset] of isCommitted ? offsets : []) {
       this.#saved.set(partition, offset);
+      this.#epochs.set(partition, offset === null ? -1 : this.#targets[partition]!.epochBefore(offset));
       for (let earlier = 0; earlier < at; earlier++) this.#unsettled[earlier]!.delete(partition);
     }
   }

@@ -1,5 +1,5 @@
 import { KafkaError } from "../../../core/model/errors.ts";
-import type { Offset, TimestampMs } from "../../../core/model/offsets.ts";
+import type { LeaderEpoch, Offset, TimestampMs } from "../../../core/model/offsets.ts";
 import type { KeyVersion } from "../../../database/key_lookup.ts";
 import { KeyPrefix } from "../../../database/keys/index_part.ts";
 import type { LatestOfKey, SearchKey } from "../../../database/keys/index_part.ts";
@@ -108,6 +108,15 @@ export class LocalTarget implements Target {
 
   hasMissedNothing(offset: number, key: SearchKey | null): Soon<boolean> {
     return this.#context.owner.hasMissedNothing(owned(this.source), offset, key);
+  }
+
+  epochBefore(): number {
+    const { leaderEpoch, log } = owned(this.source).partition;
+    return Math.max(leaderEpoch, log.epochs.latestEpoch);
+  }
+
+  endOfEpoch(leaderEpoch: number): number | null {
+    return owned(this.source).partition.endOffsetFor(leaderEpoch as LeaderEpoch)?.endOffset ?? null;
   }
 
   mayHave(offset: number): boolean {

@@ -12,8 +12,8 @@ import { StoredOffsets } from "../../../database/writes/stored_offsets.ts";
 import type { PositionSave } from "../../../database/writes/write.ts";
 import type { Stop } from "../../../io/async/wait.ts";
 import type { Cancel } from "../../../io/clock.ts";
-import { positionOffset } from "../../../server/coordinators/group/committed_offset.ts";
-import type { BackendTopic, Position, Save, Target } from "../backend.ts";
+import { positionEpoch, positionOffset } from "../../../server/coordinators/group/committed_offset.ts";
+import type { BackendTopic, Place, Position, Save, Target } from "../backend.ts";
 import { ForeignPartition, withWholeWrites } from "./foreign_partition.ts";
 import type { LocalContext, LocalTarget } from "./local_target.ts";
 
@@ -91,17 +91,20 @@ export class LocalTopic implements BackendTopic {
     return this.#context.engine.onImage(listener);
   }
 
-  async loadPosition(position: Position): Promise<(number | null)[]> {
+  async loadPosition(position: Position): Promise<Place[]> {
     const stored = new StoredOffsets(this.#context.owner, position.name, this);
     this.#positions.set(position, stored);
-    return (await stored.load([...this.all.keys()])).map((committed) => positionOffset(committed, position.metadata));
+    return (await stored.load([...this.all.keys()])).map((committed) => ({
+      offset: positionOffset(committed, this.id),
+      leaderEpoch: positionEpoch(committed?.metadata),
+    }));
   }
 
   planSave(save: Save): PositionSave {
     const { position } = save;
     const stored = this.#positions.get(position)!;
-    const verify = (): void => save.verify((partition) => positionOffset(stored.get(partition), position.metadata));
-    return stored.planSave({ ...save, metadata: position.metadata, verify });
+    const verify = (): void => save.verify((partition) => positionOffset(stored.get(partition), this.id));
+    return stored.planSave({ ...save, metadataAt: position.metadataAt, verify });
   }
 
   async cleanUp(): Promise<void> {

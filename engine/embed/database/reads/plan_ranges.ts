@@ -85,14 +85,19 @@ async function startOf(
   if (!isPosition && from !== undefined && !Number.isSafeInteger(from)) {
     throw new UsageError(`from: give an offset, "end", or a position of topic ${topic.name}`);
   }
+  const lostFrom = isPosition ? await from.divergenceIn(target) : null;
   const offset = isPosition ? await from.resumeOffset(target, key) : (from as number | undefined);
   const { highWatermark, startOffset } = target;
-  if (offset === undefined || (offset >= startOffset && offset <= highWatermark)) return offset;
+  if (offset === undefined || (offset >= startOffset && offset <= highWatermark && lostFrom === null)) return offset;
   if (onOutOfRange === "earliest") return undefined;
-  const text = `offset ${offset} is not in ${target.name}, which holds ${startOffset} to ${highWatermark}`;
+  const text =
+    lostFrom === null
+      ? `offset ${offset} is not in ${target.name}, which holds ${startOffset} to ${highWatermark}`
+      : `position ${(from as StoredPosition).name} is at offset ${offset}, ahead of the log: ${target.name} has lost ` +
+        `the records that it had from offset ${lostFrom} on, and gives their offsets to new ones. Reset the position`;
   throw new KafkaError(
     ErrorCode.OFFSET_OUT_OF_RANGE,
-    `${text}: to start at its oldest record, pass onOutOfRange: "earliest"`,
+    `${text}${lostFrom === null ? ":" : ", or,"} to start at its oldest record, pass onOutOfRange: "earliest"`,
   );
 }
 

@@ -6,11 +6,15 @@ import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
 import { offsetCommitRequest, offsetCommitResponse } from "../../../core/wire/api/08_offset_commit.ts";
 import { offsetFetchRequest, offsetFetchResponse } from "../../../core/wire/api/09_offset_fetch.ts";
-import { POSITION_RETENTION_MS, positionOffset } from "../../../server/coordinators/group/committed_offset.ts";
+import {
+  POSITION_RETENTION_MS,
+  positionEpoch,
+  positionOffset,
+} from "../../../server/coordinators/group/committed_offset.ts";
 import type { Operation } from "../../../tools/client/operations.ts";
 import { Refused } from "../../../tools/client/producer.ts";
 import { CoordinatorRoute } from "../../../tools/client/routes.ts";
-import type { Position } from "../backend.ts";
+import type { Place, Position } from "../backend.ts";
 import type { Link } from "./link.ts";
 
 export const POSITION_LANE = "positions";
@@ -52,10 +56,19 @@ export class Positions {
     return this.#routes.getOrInsertComputed(name, () => new CoordinatorRoute(this.#link.cluster, GROUP_KEY, name));
   }
 
+  async fetch(
+    operation: Operation,
+    position: Position,
+    indexes: number[],
+    isStable: boolean,
+  ): Promise<(number | null)[]> {
+    return (await this.places(operation, position, indexes, isStable)).map(({ offset }) => offset);
+  }
+
   /** With `isStable` it waits for the transactions that move the position. */
-  fetch(operation: Operation, position: Position, indexes: number[], isStable: boolean): Promise<(number | null)[]> {
-    const { metadata, name, topic } = position;
-    const send = async (client: Client): Promise<(number | null)[]> => {
+  places(operation: Operation, position: Position, indexes: number[], isStable: boolean): Promise<Place[]> {
+    const { name, topic } = position;
+    const send = async (client: Client): Promise<Place[]> => {
       const request = {
         groupId: name,
         topics: [{ name: topic.name, partitionIndexes: indexes }],
@@ -66,9 +79,9 @@ export class Positions {
       refuseError(response.errorCode, `position ${name}`);
       const stored = new Map(response.topics[0]!.partitions.map((each) => [each.partitionIndex, each]));
       return indexes.map((index) => {
-        const { committedOffset: offset, errorCode, metadata: storedMetadata } = stored.get(index)!;
+        const { committedOffset: offset, errorCode, metadata } = stored.get(index)!;
         refuseError(errorCode, `position ${name} in ${topic.name}-${index}`);
-        return positionOffset({ offset, metadata: storedMetadata }, metadata);
+        return { offset: positionOffset({ offset, metadata }, topic.id), leaderEpoch: positionEpoch(metadata) };
       });
     };
     return operation.retry(() => operation.call(this.routeOf(name), POSITION_LANE, send));
@@ -92,7 +105,7 @@ export function topicsOf(moves: readonly Move[]) {
       partitions: ofTopic.map(({ offset, partition, position }) => ({
         partitionIndex: partition,
         committedOffset: offset ?? -1,
-        committedMetadata: position.metadata,
+        committedMetadata: position.metadataAt(partition, offset),
       })),
     }),
   );

@@ -1,4 +1,8 @@
+import type { Client } from "../../../cluster/client/client.ts";
+import { refuseError } from "../../../cluster/client/coordinators.ts";
+import { batchesIn } from "../../../core/model/batch_run.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
+import { leaderEpochOf, nextOffsetOf } from "../../../core/model/record_batch.ts";
 import type { RecordHeader } from "../../../core/model/records.ts";
 import { EARLIEST, LATEST } from "../../../core/wire/api/02_list_offsets.ts";
 import {
@@ -10,12 +14,17 @@ import {
   keyLookupResponse,
 } from "../../../core/wire/api/1004_key_lookup.ts";
 import type { FoundRecord, QueryResult } from "../../../core/wire/api/1004_key_lookup.ts";
+import {
+  offsetForLeaderEpochRequest,
+  offsetForLeaderEpochResponse,
+} from "../../../core/wire/api/23_offset_for_leader_epoch.ts";
 import type { KeyVersion } from "../../../database/key_lookup.ts";
 import { KeyPrefix, binaryOf, bytesOf } from "../../../database/keys/index_part.ts";
 import type { KeyRange, SearchKey } from "../../../database/keys/index_part.ts";
 import type { Watch } from "../../../database/keys/pending_keys.ts";
 import type { FetchedRecord } from "../../../database/records.ts";
 import type { Stop } from "../../../io/async/wait.ts";
+import type { Soon } from "../../../io/disk.ts";
 import { plainTextOf } from "../../../io/text_bytes.ts";
 import type { FetchedRun } from "../../../tools/client/fetch_partitions.ts";
 import type { Operation } from "../../../tools/client/operations.ts";
@@ -82,6 +91,8 @@ export class RemoteTarget implements Target, FetchedPartition {
   readonly #toldWitnesses = new Set<number>();
   #tail: Tail | null = null;
   #leaderEpoch = -1;
+  /** No record below `end` is of a later epoch. A Fetch can bring records of a leader that is not known yet. */
+  #newest = { leaderEpoch: -1, end: 0 };
   #isCompacted = false;
 
   constructor(link: Link, { requests, tails }: Readers, route: PartitionRoute, topic: BatchLimit) {
@@ -204,6 +215,28 @@ export class RemoteTarget implements Target, FetchedPartition {
     this.#toldWitnesses.delete(nodeId);
   }
 
+  epochBefore(offset: number): number {
+    return offset <= this.#newest.end ? this.#newest.leaderEpoch : -1;
+  }
+
+  endOfEpoch(leaderEpoch: number): Soon<number | null> {
+    // Each read has just asked for the bounds, so the usual case needs no request.
+    if (leaderEpoch >= this.#leaderEpoch) return null;
+    const { route } = this;
+    const send = async (client: Client): Promise<number | null> => {
+      const partitions = [{ partition: route.index, currentLeaderEpoch: route.leaderEpoch, leaderEpoch }];
+      const call = { request: offsetForLeaderEpochRequest, response: offsetForLeaderEpochResponse };
+      const response = await client.call(call, {
+        replicaId: -1,
+        topics: [{ topic: route.topic.place.name, partitions }],
+      });
+      const { endOffset, errorCode } = response.topics[0]!.partitions[0]!;
+      refuseError(errorCode, route.name);
+      return endOffset < 0 ? null : endOffset;
+    };
+    return this.#link.operations.run((operation) => operation.retry(() => operation.call(route, "offsets", send)));
+  }
+
   /** The write of a position checks it. */
   mayHave(): boolean {
     return true;
@@ -231,6 +264,9 @@ export class RemoteTarget implements Target, FetchedPartition {
 
   noteRun(run: FetchedRun): void {
     this.#noteOffsets(run);
+    for (const { start } of batchesIn(run.bytes, run.spans.at(-1)?.start ?? 0, run.bytes.length)) {
+      this.#noteEpoch(leaderEpochOf(run.bytes, start), nextOffsetOf(run.bytes, start));
+    }
     for (const { from, to } of run.gaps) {
       if (this.#gaps.set(from, to).size > GAPS_MAX) this.#gaps.delete(this.#gaps.keys().next().value!);
     }
@@ -246,6 +282,12 @@ export class RemoteTarget implements Target, FetchedPartition {
     this.#leaderEpoch = Math.max(this.#leaderEpoch, bounds.leaderEpoch);
     this.#isCompacted = bounds.compactedTo >= 0;
     this.#noteOffsets(bounds);
+    this.#noteEpoch(bounds.leaderEpoch, bounds.highWatermark);
+  }
+
+  #noteEpoch(leaderEpoch: number, end: number): void {
+    const newest = this.#newest;
+    this.#newest = { leaderEpoch: Math.max(leaderEpoch, newest.leaderEpoch), end: Math.max(end, newest.end) };
   }
 
   #noteOffsets(offsets: Pick<Bounds, "startOffset" | "stableOffset" | "highWatermark">): void {

@@ -6,7 +6,7 @@ import type { Stop } from "../../../io/async/wait.ts";
 import type { Cancel } from "../../../io/clock.ts";
 import type { Operation } from "../../../tools/client/operations.ts";
 import { TopicRoutes } from "../../../tools/client/routes.ts";
-import type { BackendTopic, Position, Target } from "../backend.ts";
+import type { BackendTopic, Place, Position, Target } from "../backend.ts";
 import type { Link } from "./link.ts";
 import { heldBack } from "./lookups.ts";
 import { maintain } from "./partition_requests.ts";
@@ -72,10 +72,10 @@ export class RemoteTopic implements BackendTopic {
     return () => void this.routes.listeners.delete(listener);
   }
 
-  async loadPosition(position: Position): Promise<(number | null)[]> {
+  async loadPosition(position: Position): Promise<Place[]> {
     await Promise.all(this.all.map((target) => target.bounds()));
     return this.#link.operations.run((operation) =>
-      this.#positions.fetch(operation, position, [...this.all.keys()], true),
+      this.#positions.places(operation, position, [...this.all.keys()], true),
     );
   }
 

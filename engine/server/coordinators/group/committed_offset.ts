@@ -34,19 +34,36 @@ export const NO_EXPIRY = -1;
 /** Marks the offset of a library's position, and makes Kafka and earlier releases keep it too. */
 export const POSITION_RETENTION_MS = 1000 * 365 * 24 * 3_600_000;
 /** A record with an expiry time has no field for its topic's id, so a position's metadata has the id behind this. */
-export const POSITION_METADATA_PREFIX = "millrace topic ";
+const POSITION_METADATA_PREFIX = "millrace topic ";
 
-export function namesPosition(metadata: string | null): boolean {
-  return metadata?.startsWith(POSITION_METADATA_PREFIX) === true;
+/** With a leader epoch. It has another prefix, or earlier releases would take it for that of a deleted topic. */
+const WITH_EPOCH = /^millrace position (\S+) epoch (\d{1,10})$/;
+
+/** No record before the position is of a later epoch than `leaderEpoch`, which is -1 if it is not known. */
+export function positionMetadata(topicId: Uuid, leaderEpoch: number): string {
+  return leaderEpoch < 0 ? POSITION_METADATA_PREFIX + topicId : `millrace position ${topicId} epoch ${leaderEpoch}`;
 }
 
-/** What a committed offset means for a position with this metadata. Null stands for the oldest record. */
+export function positionEpoch(metadata: string | null | undefined): number {
+  return Number(WITH_EPOCH.exec(metadata ?? "")?.[2] ?? -1);
+}
+
+function topicIdIn(metadata: string | null): string | undefined {
+  if (metadata?.startsWith(POSITION_METADATA_PREFIX) === true) return metadata.slice(POSITION_METADATA_PREFIX.length);
+  return WITH_EPOCH.exec(metadata ?? "")?.[1];
+}
+
+export function namesPosition(metadata: string | null): boolean {
+  return topicIdIn(metadata) !== undefined;
+}
+
+/** What a committed offset means for a position in this topic. Null stands for the oldest record. */
 export function positionOffset(
   committed: { readonly offset: number; readonly metadata: string | null } | undefined,
-  ownMetadata: string,
+  topicId: Uuid,
 ): number | null {
   const { metadata = null, offset = -1 } = committed ?? {};
-  const isOfDeletedTopic = metadata !== ownMetadata && namesPosition(metadata);
+  const isOfDeletedTopic = (topicIdIn(metadata) ?? topicId) !== topicId;
   return offset < 0 || isOfDeletedTopic ? null : offset;
 }
 
