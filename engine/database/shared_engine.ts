@@ -111,8 +111,10 @@ export class SharedEngine implements Engine {
   hasMissedNothing(target: OwnedPartition, offset: number, key: SearchKey | null, waitMs?: number): Promise<boolean> {
     const { log } = target.partition;
     const lacksKey = async (wanted: SearchKey): Promise<boolean> => {
-      if (offset >= log.logStartOffset) return this.keepDeletedKeys(target).then(() => offset >= log.logStartOffset);
-      const lacks = this.#deletedKeysOf(target).lacks(wanted.bytes, wanted instanceof KeyPrefix, offset);
+      const lacks =
+        offset >= log.logStartOffset
+          ? this.keepDeletedKeys(target).then(() => offset >= log.logStartOffset)
+          : this.#deletedKeysOf(target).lacks(wanted.bytes, wanted instanceof KeyPrefix, offset);
       if (waitMs === undefined) return lacks;
       return within(this.machine.clock, waitMs, lacks, () => {
         throw new KafkaError(ErrorCode.REQUEST_TIMED_OUT, `the deleted keys of ${target.name} are being read`);
