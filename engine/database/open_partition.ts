@@ -75,7 +75,11 @@ export class OpenPartition<Source extends SourcePartition = SourcePartition> imp
   dropIndex(removesFiles = true): Promise<void> {
     const drop = async (index: KeyIndex | null): Promise<void> => {
       await index?.close(false);
-      if (removesFiles) for (const path of indexPaths(this.partition)) this.partition.log.disk.remove(path);
+      const { disk } = this.partition.log;
+      for (const path of removesFiles ? indexPaths(this.partition) : []) {
+        if (!disk.hasThreads) disk.remove(path);
+        else if (!this.partition.isGone) await disk.removeLater(path);
+      }
     };
     this.#dropping ??= drop(this.#index).finally(() => (this.#dropping = null));
     this.#index = null;

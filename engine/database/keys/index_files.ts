@@ -11,6 +11,7 @@ import type { DiskFile } from "../../io/disk.ts";
 import { scans } from "../../io/scans.ts";
 import { DIRECTORY_SETTINGS_DEFAULTS } from "../../storage/directory/directory_upkeep.ts";
 import { DELETED_KEYS_FILE, KEY_INDEX_FILE } from "../../storage/log/directory_names.ts";
+import { readNoteFile } from "../../storage/log/skipped_note.ts";
 import type { Machine } from "../machine.ts";
 import type { SourcePartition } from "../source_partition.ts";
 import { QuickReads } from "./quick_reads.ts";
@@ -53,6 +54,9 @@ export class IndexFiles {
   readonly #open = new Set<DiskFile>();
   /** The paths of the stored checkpoint. */
   #saved: readonly string[] = [];
+  /** The paths that may exist. */
+  readonly #known = new Set<string>();
+  #hasListed = false;
   #wanted: Checkpoint | null = null;
   #saving: Promise<void> | null = null;
 
@@ -68,10 +72,15 @@ export class IndexFiles {
     return this.#isOwner && !this.#partition.isGone && this.#partition.log.disk.fault === null;
   }
 
-  /** Whether a merge of this size leaves the disk enough room to accept records. Throws DiskFault. */
-  hasRoomFor(bytes: number): boolean {
+  /** Whether a merge of this size leaves the disk enough room to accept records. Rejects with DiskFault. */
+  async hasRoomFor(bytes: number): Promise<boolean> {
     const { dir, disk } = this.#partition.log;
-    return disk.freeBytes(dir) > bytes + DIRECTORY_SETTINGS_DEFAULTS.freeBytesFloor;
+    return (await disk.freeBytesSoon(dir)) > bytes + DIRECTORY_SETTINGS_DEFAULTS.freeBytesFloor;
+  }
+
+  /** Brings a range into the page cache. Asking whether it is there would open the file on a broker's event loop. */
+  async warm(file: DiskFile, position: number, length: number): Promise<void> {
+    if (this.reads.isServing || !file.isResident(position, length)) await file.warm(position, length);
   }
 
   newStore(): RunStore {
@@ -85,14 +94,13 @@ export class IndexFiles {
 
   /** Null if the checkpoint is missing, corrupt, or of another topic or format. */
   async load(): Promise<Checkpoint | null> {
-    const manifest = this.#readManifest();
+    const manifest = await this.#readManifest();
     if (manifest === null) return null;
     const stores = manifest.runs.map(({ name }) => this.#storeOf(name));
     try {
       const runs = await Array.fromAsync(manifest.runs, async ({ summary }, at) => {
         const [{ file }, { position }] = [stores[at]!, summary.fences];
-        if (!file.isResident(position, summary.sizeBytes - position))
-          await file.warm(position, summary.sizeBytes - position);
+        await this.warm(file, position, summary.sizeBytes - position);
         return this.reads.blocking(() => new Run(stores[at]!, summary));
       });
       this.#saved = [this.#manifestPath, ...stores.map(({ file }) => file.path)];
@@ -138,26 +146,33 @@ export class IndexFiles {
     const files = runs.flatMap(({ store }) => store.file ?? []);
     if (runs.length === 0) this.#saved = [];
     if (runs.length === 0 || files.length < runs.length) return;
+    await Promise.all(runs.map(({ store }) => store.written()));
     await Promise.all(files.filter(({ path }) => !this.#saved.includes(path)).map((file) => file.sync()));
     const named = runs.map(({ summary }, at) => ({ name: files[at]!.path.slice(log.dir.length + 1), summary }));
     const manifest: Manifest = { format: FORMAT, topicId, lastBatch, runs: named };
     const bytes = Buffer.concat([new Uint8Array(CRC_BYTES), Buffer.from(JSON.stringify(manifest))]);
     writeInt32(bytes, 0, scans().crc32c(bytes, CRC_BYTES, bytes.length) | 0);
+    this.#known.add(this.#manifestPath);
     if (this.isWritable) await log.disk.replaceFileLater(this.#manifestPath, bytes);
     this.#saved = [this.#manifestPath, ...files.map(({ path }) => path)];
   }
 
   async #removeUnused(): Promise<void> {
+    // A listing is on the event loop, so a broker makes only one, for the files that a crash has left.
+    if (!this.#hasListed || !this.reads.isServing)
+      for (const path of indexPaths(this.#partition)) this.#known.add(path);
+    this.#hasListed = true;
     const kept = new Set([...this.#saved, ...Array.from(this.#open, ({ path }) => path)]);
-    for (const path of indexPaths(this.#partition)) {
-      if (this.isWritable && !kept.has(path)) await this.#partition.log.disk.removeLater(path);
+    for (const path of this.#known.difference(kept)) {
+      if (this.isWritable) await this.#partition.log.disk.removeLater(path);
+      this.#known.delete(path);
     }
   }
 
-  #readManifest(): Manifest | null {
-    const { log, topicId } = this.#partition;
-    const bytes =
-      log.disk.fileSize(this.#manifestPath) > MANIFEST_BYTES_MAX ? null : log.disk.readAll(this.#manifestPath);
+  async #readManifest(): Promise<Manifest | null> {
+    const [{ log, topicId }, path] = [this.#partition, this.#manifestPath];
+    if (((await log.disk.statSoon(path))?.sizeBytes ?? Infinity) > MANIFEST_BYTES_MAX) return null;
+    const bytes = this.reads.isServing ? await readNoteFile(log.disk, path) : log.disk.readAll(path);
     if (bytes === null || bytes.length <= CRC_BYTES) return null;
     if (scans().crc32c(bytes, CRC_BYTES, bytes.length) !== readUint32(bytes, 0)) return null;
     try {
@@ -172,6 +187,7 @@ export class IndexFiles {
     const { dir, disk } = this.#partition.log;
     const file = disk.file(`${dir}/${name}`);
     this.#open.add(file);
+    this.#known.add(file.path);
     return new FileStore(file, this.reads);
   }
 }

@@ -80,7 +80,7 @@ export class KeyIndex {
   statusOf(key: SearchKey, mayBlock: boolean): KeyStatus | null {
     if (!this.covers(key, Infinity)) return null;
     const location = this.#attempt((state) =>
-      mayBlock ? this.#reads.blocking(() => state.latest(key)) : state.latest(key),
+      mayBlock && !this.#reads.isServing ? this.#reads.blocking(() => state.latest(key)) : state.latest(key),
     );
     return location instanceof Error ? null : { location: this.#unlessDeleted(location) };
   }

@@ -23,12 +23,18 @@ export class QuickReads {
     this.#clock = clock;
   }
 
+  /** A broker serves the directory, and its event loop must not wait for the disk. */
+  get isServing(): boolean {
+    return this.#disk.hasThreads;
+  }
+
   /** Returns the number of bytes read. Throws PendingRead and DiskFault. */
   read(file: FileReader, target: Uint8Array, length: number, position: number): number {
     const startMs = this.#clock.monotonicMs();
-    if (!this.#mustBlock && (startMs < this.#slowUntilMs || this.#disk.hasThreads)) {
+    if (!this.#mustBlock && (startMs < this.#slowUntilMs || this.isServing)) {
       return readCachedOrThrow(file, target, length, position, LOAD_BYTES_MIN);
     }
+    if (this.isServing && file.readCached(target, 0, length, position) === length) return length;
     const count = file.read(target, 0, length, position);
     const tookMs = this.#clock.monotonicMs() - startMs;
     if (tookMs > QUICK_MS_MAX) this.#slowUntilMs = startMs + PENALTY * tookMs;

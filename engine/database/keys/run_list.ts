@@ -78,6 +78,7 @@ export class RunList {
     if (this.isSaved && this.runs.length > RUNS_AT_CLOSE_MAX) await this.#lifetime.idle();
     this.#lifetime.stop();
     await this.#lifetime.idle();
+    await Promise.allSettled(this.runs.map(({ store }) => store.written()));
     await this.#parts.files.idle();
     for (const { store } of this.runs) this.#parts.files.release(store);
   }
@@ -131,16 +132,19 @@ export class RunList {
   async #mergeInto(store: RunStore, runs: readonly Run[], logStartOffset: number): Promise<Run | null> {
     const { clock, files, partition } = this.#parts;
     const bytes = runs.reduce((sum, { summary }) => sum + summary.sizeBytes, 0);
-    if (store.file !== null && !files.hasRoomFor(bytes)) return null;
-    for (const {
-      store: { file },
-      summary,
-    } of runs) {
-      if (file?.isResident(0, summary.sizeBytes) === false) await file.warm(0, summary.sizeBytes);
+    if (store.file !== null && !(await files.hasRoomFor(bytes))) return null;
+    for (const { store: input, summary } of runs) {
+      // What could not be written is still in memory.
+      const isInFile = await input.written().then(
+        () => true,
+        () => false,
+      );
+      if (isInFile && input.file !== null) await files.warm(input.file, 0, summary.sizeBytes);
     }
     const [steps, turn] = [mergeRuns(runs, logStartOffset, store), new Turn(clock)];
     for (await turn.next(); !this.#lifetime.isStopped && !partition.isGone;) {
       const step = files.reads.blocking(() => steps.next());
+      await store.written();
       if (step.done === true) return step.value;
       if (turn.isOver) await turn.next();
     }

@@ -9,7 +9,7 @@ import { ALTER_TOPIC } from "../../server/security/needs.ts";
 import type { OwnedPartition } from "../owned_partition.ts";
 import { SharedEngine } from "../shared_engine.ts";
 import { cleanUp } from "../space/clean_up.ts";
-import { spendReserveIfFull } from "../space/reserve.ts";
+import { spendReserveIfFullSoon } from "../space/reserve.ts";
 import { LeaderProofs } from "./leader_proof.ts";
 import { LookupCall } from "./lookup_call.ts";
 import { invalid } from "./queries.ts";
@@ -66,12 +66,12 @@ export class DatabaseServer implements Service {
 
   async #begin(engine: SharedEngine, target: OwnedPartition, upkeep: number): Promise<void> {
     const { reclaimer, store } = engine;
+    if (upkeep !== Upkeep.AWAIT_CLEAN_UP) await spendReserveIfFullSoon(store);
     const last = this.#cleanUps.get(target);
     if (upkeep === Upkeep.AWAIT_CLEAN_UP) {
       if (last === undefined) throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "no clean-up was started here");
       return last.done;
     }
-    spendReserveIfFull(store);
     if (upkeep === Upkeep.FREE_RESERVE) return;
     if (upkeep === Upkeep.DROP_INDEX) return engine.dropIndex(target);
     if (upkeep !== Upkeep.CLEAN_UP) throw invalid(`there is no upkeep of kind ${upkeep}`);

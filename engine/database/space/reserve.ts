@@ -29,6 +29,11 @@ export function spendReserveIfFull({ dir, disk }: Pick<Store, "dir" | "disk">): 
   KEPT.delete(disk);
 }
 
+/** For a broker, whose event loop waits for the disk only if that is full. */
+export async function spendReserveIfFullSoon(store: Pick<Store, "dir" | "disk">): Promise<void> {
+  if ((await store.disk.freeBytesSoon(store.dir)) < RESERVE_BYTES) spendReserveIfFull(store);
+}
+
 /** For frequent work that can be repeated: it asks for the free space only if there is a sign of a full disk. */
 export async function withReserve<Result>(store: Store, work: () => Promise<Result>): Promise<Result> {
   if (store.environment.gate.reason !== null) spendReserveIfFull(store);
