@@ -15,6 +15,7 @@ import {
   incrementalAlterConfigsResponse,
 } from "../../../engine/core/wire/api/44_incremental_alter_configs.ts";
 import { replicaDigestsRequest, replicaDigestsResponse } from "../../../engine/core/wire/api/1001_replica_digests.ts";
+import { connect } from "../../../engine/embed/index.ts";
 import { FADVISE_DONTNEED } from "../../../native/native.ts";
 import { batchOf, native, until } from "../../support/broker/harness.ts";
 import { commit, deleteTopic, fetch as fetchOffsets, findGroup } from "../../support/group/wire_groups.ts";
@@ -63,8 +64,8 @@ describe.skipIf(!canRun)("the event loop", () => {
       wrapper,
       hasListeners: "listeners" in properties,
     });
-    const connect = () => Client.connect({ host: "127.0.0.1", port: broker.port, clientId: "test" });
-    [producer, reader] = [await connect(), await connect()];
+    const dial = () => Client.connect({ host: "127.0.0.1", port: broker.port, clientId: "test" });
+    [producer, reader] = [await dial(), await dial()];
   }
 
   /** Also fetches from each partition, because the first request opens a log on the event loop. */
@@ -99,10 +100,10 @@ describe.skipIf(!canRun)("the event loop", () => {
   }
 
   /** Returns how many segments of the topic "old" still begin in the page cache. */
-  function evictAll() {
+  function evictAll(pattern = /\.log$/) {
     let count = 0;
     const names = readdirSync(broker.dataDir, { recursive: true }) as string[];
-    for (const name of names.filter((each) => each.endsWith(".log"))) {
+    for (const name of names.filter((each) => pattern.test(each))) {
       const fd = openSync(join(broker.dataDir, name), "r");
       fsyncSync(fd);
       native.fadvise(fd, 0, 0, FADVISE_DONTNEED);
@@ -287,6 +288,67 @@ describe.skipIf(!canRun)("the event loop", () => {
       if (name === "Fetch" || name === "ShareFetch") expect(lines.length).toBeGreaterThan(0);
       expect(await listed(-1)).toBe(12);
     }
+  });
+
+  test("only lists the directory of a key index, whether it builds, merges, loads or drops one", async () => {
+    const properties = { "num.io.threads": 3, "flush.mode": "os", "offsets.topic.num.partitions": 1 };
+    const opened = async () => {
+      const db = await connect(`kafka://${broker.address}`);
+      const topic = await db.topic<number>("keyed");
+      // The first request opens a log on the event loop.
+      await topic.append({ value: -1 });
+      await (await topic.position("p")).reset();
+      return { db, topic };
+    };
+    const indexFiles = () => readdirSync(join(broker.dataDir, "keyed-0")).filter((name) => name.includes(".keys"));
+    // A Disk cannot list on a thread. An index lists once for the files that a crash has left, and so does its drop.
+    const summaryOf = (lines: string[]) => ({
+      listings: lines.filter((line) => line.includes("O_DIRECTORY")).length,
+      others: lines.filter((line) => !/^\d+ +(statx|openat|getdents64)\(.*\/keyed-0[">]/.test(line)),
+    });
+    await start(properties);
+    let { db, topic } = await opened();
+    const fill = async (from: number, to: number) => {
+      for (let first = from; first < to; first += 10_000) {
+        await topic.append(Array.from({ length: 10_000 }, (_, at) => ({ key: `k${first + at}`, value: first + at })));
+      }
+    };
+    await fill(0, 40_000);
+    const building = await traced([], async () => {
+      expect((await topic.get("k7"))?.value).toBe(7);
+      await fill(40_000, 80_000);
+      expect((await topic.get("k79999"))?.value).toBe(79_999);
+      await until(() => indexFiles().length === 2, "the runs are merged into one");
+    });
+    expect(summaryOf(building.ofLoop)).toEqual({ listings: 1, others: [] });
+    expect(building.calls.some((line) => /unlink.*keys-/.test(line))).toBe(true);
+    await db.close();
+    producer.close();
+    reader.close();
+    await broker.stop();
+
+    await start(properties);
+    ({ db, topic } = await opened());
+    const stored = indexFiles();
+    const loading = await traced([], async () => {
+      evictAll(/\.log$|\.keys/);
+      expect((await topic.get("k8"))?.value).toBe(8);
+      expect(indexFiles()).toEqual(stored);
+      evictAll(/\.log$|\.keys/);
+      expect((await topic.get("k30000"))?.value).toBe(30_000);
+      evictAll(/\.log$|\.keys/);
+      const { offset } = await topic.append({ key: "k50000", value: 0 }, { ifLastOffset: 50_001 });
+      evictAll(/\.log$|\.keys/);
+      expect(await Array.fromAsync(topic.keys({ prefix: "k6000" }))).toHaveLength(11);
+      const from = await topic.position("p");
+      await from.reset({ to: offset - 10 });
+      await topic.deleteBefore(offset);
+      expect(await Array.fromAsync(topic.read({ key: "k9", from }))).toEqual([]);
+      await topic.dropIndex();
+    });
+    await db.close();
+    expect(summaryOf(loading.ofLoop)).toEqual({ listings: 2, others: [] });
+    expect(indexFiles()).toEqual([]);
   });
 
   test.each(["index", "timeindex"])("leaves an evicted page of a mapped %s to a thread", async (suffix) => {

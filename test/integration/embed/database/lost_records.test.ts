@@ -15,12 +15,12 @@ afterAll(removeFolders);
 const SEGMENT = join("t-0", `${"0".repeat(20)}.log`);
 const recordsOf = (from: number, to: number) => range(from, to).map((value) => ({ key: `k${value % 2}`, value }));
 
-async function unread(topic: ConnectionTopic, name: string, options = {}): Promise<unknown> {
+async function unread(topic: ConnectionTopic<unknown>, name: string, options = {}): Promise<unknown> {
   const from = await topic.position(name);
   return valuesOf(topic.read({ from, ...options })).catch((error: unknown) => error);
 }
 
-const lastOf = async (topic: ConnectionTopic) => (await Array.fromAsync(topic.read())).at(-1)!;
+const lastOf = async (topic: ConnectionTopic<unknown>) => (await Array.fromAsync(topic.read())).at(-1)!;
 
 /** A directory that `connect` opens by itself loses nothing in a power loss. */
 async function connectToBroker(dir: string): Promise<Connection> {
