@@ -25,6 +25,8 @@ const KEY_WAIT_MS = 50;
 const JOINT_BYTES_MAX = 4 << 20;
 /** Transactions that have aborted each other start again at different times. */
 const RESTART_SPREAD_MS = 10;
+/** The spread doubles until one of them has time for a whole transaction. */
+const RESTART_SPREAD_MS_MAX = 2_000;
 
 /**
  * Sends a group of writes in the cheapest way that keeps it atomic:
@@ -49,13 +51,14 @@ export class GroupSender {
 
   readonly send = (writes: readonly PlannedWrite[]): Promise<RecordAddress[][]> =>
     this.#link.operations.run(async (operation) => {
-      for (let waitsForKeys = false; ;) {
+      for (let [waitsForKeys, spreadMs] = [false, RESTART_SPREAD_MS]; ;) {
         const plan = await GroupPlan.of(this.#link, writes, waitsForKeys);
         try {
           await this.#sendPlan(operation, plan);
           return plan.finish();
         } catch (error) {
-          await this.#prepareRetry(operation, plan, error);
+          await this.#prepareRetry(operation, plan, error, spreadMs);
+          spreadMs = Math.min(RESTART_SPREAD_MS_MAX, 2 * spreadMs);
           waitsForKeys ||= isLocked(error);
         }
       }
@@ -102,7 +105,7 @@ export class GroupSender {
   }
 
   /** Throws `error` unless a new plan may succeed. */
-  async #prepareRetry(operation: Operation, { parts }: GroupPlan, error: unknown): Promise<void> {
+  async #prepareRetry(operation: Operation, { parts }: GroupPlan, error: unknown, spreadMs: number): Promise<void> {
     if (isTooLarge(error)) {
       const topics = new Set(
         parts.flatMap(({ inputs, target }) => (inputs.some(({ length }) => length > 1) ? target.topic : [])),
@@ -112,7 +115,7 @@ export class GroupSender {
     } else if (error instanceof KafkaError && error.errorCode === ErrorCode.INVALID_PARTITIONS) {
       await operation.during(sharedRoute(parts.map(({ route }) => route)).renew());
       return operation.pause(error);
-    } else if (isAborted(error)) return operation.pause(error, this.#link.machine.random.below(RESTART_SPREAD_MS));
+    } else if (isAborted(error)) return operation.pause(error, this.#link.machine.random.below(spreadMs));
     throw error;
   }
 }

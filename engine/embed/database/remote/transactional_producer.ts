@@ -61,6 +61,10 @@ export function isAborted(error: unknown): error is KafkaError {
   return error instanceof KafkaError && ABORTED.includes(error.errorCode);
 }
 
+function isFenced(error: unknown): boolean {
+  return error instanceof KafkaError && error.errorCode === ErrorCode.PRODUCER_FENCED;
+}
+
 /** One transactional id, with one transaction at a time. */
 export class TransactionalProducer {
   readonly transactionalId: string;
@@ -88,7 +92,9 @@ export class TransactionalProducer {
     } catch (error) {
       this.#identity = null;
       // A new epoch aborts the transaction, and refuses its requests that are still on their way.
-      if (!(error instanceof UnknownOutcomeError)) await this.#initialize(operation, timeoutMs).catch(ignore);
+      // Whoever has fenced this producer has done both, and would be fenced in turn.
+      const isOver = error instanceof UnknownOutcomeError || isFenced(error);
+      if (!isOver) await this.#initialize(operation, timeoutMs).catch(ignore);
       throw error;
     }
   }
