@@ -15,6 +15,7 @@ const SUITES: Readonly<Record<string, string>> = {
   scaling: "CPU time at two sizes, and the scenarios of a large cluster",
   "follower-memory": "memory of a broker that follows 10,000 partitions",
   database: "openDatabase beside SQLite",
+  connect: "connect beside other JavaScript clients and Valkey, on Bun and Deno",
   runtimes: "the installed package on Node.js and Deno, beside Bun",
   registry: "the schema registry beside Karapace",
   zookeeper: "an ensemble beside Apache ZooKeeper",
