@@ -79,6 +79,7 @@ export class GroupPlan {
   readonly #writes: readonly PlannedWrite[];
   readonly #parts = new Map<Target, Part>();
   readonly #moves = new Map<string, GuardedMove>();
+  #lastPart: Part | undefined;
   /** They are the first records of their partitions. */
   #tombstones: { readonly target: Target; readonly input: RecordInput }[] = [];
 
@@ -131,7 +132,8 @@ export class GroupPlan {
   }
 
   #partOf(target: Target): Part {
-    return this.#parts.getOrInsertComputed(target, newPart);
+    if (this.#lastPart?.target === target) return this.#lastPart;
+    return (this.#lastPart = this.#parts.getOrInsertComputed(target, newPart));
   }
 
   async #resolve(writes: readonly PlannedWrite[], waitsForKeys: boolean): Promise<void> {

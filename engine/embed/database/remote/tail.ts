@@ -38,6 +38,7 @@ export class Tail {
   #keptBytes = 0;
   #failure: unknown = undefined;
   #usesKeys = false;
+  #hasWoken = false;
   /** Since a follower last began to wait. */
   #unwatched: { bytes: number; sinceMs: number | null } = { bytes: 0, sinceMs: null };
 
@@ -53,6 +54,11 @@ export class Tail {
     return this.#isEnded;
   }
 
+  /** The last response has reached the end of the partition, and had nothing for a waiting follower. */
+  get isQuiet(): boolean {
+    return !this.#hasWoken && this.next >= this.#partition.stableOffset;
+  }
+
   /** It goes on for a while without a waiter, because a follower that it has woken soon waits again. */
   isWanted(): boolean {
     if (this.route.topic.deletion !== null) this.end(this.route.topic.deletion);
@@ -66,7 +72,10 @@ export class Tail {
   watch(key: SearchKey | null, offset: number, wake: (failure?: unknown) => void): Watch {
     this.#unwatched = { bytes: 0, sinceMs: null };
     this.#usesKeys ||= key !== null;
-    const notify = (): void => wake(this.#failure);
+    const notify = (): void => {
+      this.#hasWoken = true;
+      wake(this.#failure);
+    };
     const ofKey = key && this.#keys.watch(key, offset, notify, () => this.next);
     if (ofKey) return ofKey;
     const onRun = (): void => void ((this.#isEnded || this.#partition.stableOffset > offset) && notify());
@@ -88,6 +97,7 @@ export class Tail {
     const { bytes, next, spans } = run;
     const atMs = this.#machine.clock.monotonicMs();
     this.trouble = null;
+    this.#hasWoken = false;
     this.#partition.noteRun(run);
     while (this.#keptBytes > KEPT_BYTES || atMs - (this.#runs[0]?.atMs ?? atMs) > KEPT_MS) {
       this.#keptBytes -= this.#runs.shift()!.run.bytes.length;

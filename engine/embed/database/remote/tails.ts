@@ -1,7 +1,7 @@
 import type { Client } from "../../../cluster/client/client.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
-import { ignore } from "../../../io/async/wait.ts";
+import { ignore, sleep } from "../../../io/async/wait.ts";
 import { fetchPartitions } from "../../../tools/client/fetch_partitions.ts";
 import type { FetchedRun } from "../../../tools/client/fetch_partitions.ts";
 import { TimedOut } from "../../../tools/client/operations.ts";
@@ -12,6 +12,8 @@ import type { Tail } from "./tail.ts";
 
 const WAIT_MS = 500;
 const RETRY_MS = 20;
+/** After records that nobody wanted, the next ones gather for this long, so that each does not cost a Fetch. */
+const QUIET_MS = 3;
 const PARTITION_BYTES = 256 << 10;
 
 /** The Fetch that is parked at one broker. */
@@ -89,7 +91,11 @@ export class Tails {
       poll.client = null;
     }
     const troubled = outcomes.flatMap((outcome, at) => this.#take(poll.tails[at]!, outcome) ?? []);
-    if (troubled.length === 0) return;
+    if (troubled.length === 0) {
+      const fed = poll.tails.filter((tail, at) => tail.next > ((outcomes[at] as FetchedRun)?.from ?? Infinity));
+      if (fed.length > 0 && fed.every(({ isQuiet }) => isQuiet)) await sleep(this.#link.machine.clock, QUIET_MS);
+      return;
+    }
     const renewed = Promise.all(troubled.map((tail) => tail.route.renew().catch(ignore)));
     await Promise.all([operation.during(renewed), operation.pause(troubled[0]!.trouble!.error, RETRY_MS)]);
   }
