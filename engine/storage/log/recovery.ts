@@ -450,7 +450,7 @@ class LogRecovery {
     const indexes = this.#noteIndexes(segment.files, listing.hasTxnIndex || segment.hasTxnIndex);
     if (segment !== this.#active) {
       this.#writtenFiles.push(...changed);
-      this.#sealed.push(runNow(segment.seal(environment.indexCache)));
+      this.#sealed.push(runNow(segment.seal(environment.indexCache, nextBase!)));
       // The next start trusts these indexes as soon as they have their names, also after a power cut.
       if (runEnd === "clean" || nextBase! <= recoveryPoint) for (const file of indexes) file.syncNow();
     }

@@ -222,6 +222,19 @@ test.each([2, BATCHES - 1])("a power cut anywhere in a patch of offset %d loses 
   for (const disk of crashesDuringRepair(one)) expect(bytesOf(reopened(one, disk))).toEqual(whole);
 });
 
+test("the recopy of a compacted log also fills a gap behind a segment that recovery has scanned", () => {
+  const { clean, dirty } = compactedPair();
+  for (const replica of [clean, dirty]) replica.append(keyed("f", "1"));
+  dirty.flip([1], RECORDS_AT); // the other replica has no such batch to patch it with
+  dirty.time.wait(dirty.directory.checkpointRecoveryPoints(), 1_000);
+  const disk = dirty.disk.crash({});
+  const fileOf = (base: number, suffix: string) => `${DATA}/t-0/${String(base).padStart(20, "0")}${suffix}`;
+  for (const suffix of [".log", ".index", ".timeindex"]) disk.remove(fileOf(8, suffix));
+  disk.remove(fileOf(4, ".timeindex"));
+  const after = reopened(dirty, disk);
+  expect([tableOf(after), after.problems]).toEqual([tableOf(clean), []]);
+});
+
 test("a power cut anywhere in the recopy of a compacted log loses nothing, and the repair ends after it", () => {
   const { clean } = compactedPair();
   clean.flip([0], RECORDS_AT);
