@@ -6,14 +6,11 @@
  *     npm test -- ./test/external/foreign/namespaces.check.ts
  */
 import { expect, test } from "bun:test";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { runApart, whyNoNamespaces } from "./namespaces/apart.ts";
 import { FAULTS } from "./namespaces/faults.ts";
-import { APART } from "./namespaces/network.ts";
 import type { Plan } from "./namespaces/rounds.ts";
 import { whyNoPowerCuts } from "../../support/programs/block_device.ts";
-import { hasProgram } from "../../support/programs/process.ts";
 import { seedFromEnvironment } from "../../support/programs/seeded_random.ts";
 
 const PLAN: Plan = {
@@ -28,31 +25,11 @@ const ROUND_MS_MAX = 600_000;
 const WHY_NOT = whyNoPowerCuts() ?? whyNoNamespaces();
 if (WHY_NOT !== null) console.error(`skipped: network namespaces: ${WHY_NOT}`);
 
-function whyNoNamespaces(): string | null {
-  const absent = ["unshare", "nsenter", "setpriv", "fallocate", "ip", "nft"].find((name) => !hasProgram(name));
-  if (absent !== undefined) return `no ${absent} on this machine (packages util-linux, iproute2, nftables)`;
-  const trial = "ip link add type bridge && ip link add type veth && nft add table ip trial";
-  const { stderr, success } = Bun.spawnSync([...APART, "sh", "-c", trial]);
-  return success ? null : stderr.toString().trim();
-}
-
 /** Returns the verdict on the first line, followed by the node logs on failure. */
 async function play(plan: Plan): Promise<string> {
   const unknown = plan.faults.find((name) => !(name in FAULTS));
   if (unknown !== undefined) throw new Error(`no fault ${unknown}: there are ${Object.keys(FAULTS).join(", ")}`);
-  const dir = mkdtempSync(join(tmpdir(), "millrace-namespaces-"));
-  try {
-    const program = [process.execPath, join(import.meta.dir, "namespaces/rounds.ts"), JSON.stringify(plan)];
-    const verdict = join(dir, "verdict");
-    await Bun.spawn(["setpriv", "--pdeathsig", "KILL", ...APART, ...program], {
-      env: { ...process.env, TMPDIR: dir },
-      stdout: Bun.file(verdict),
-      stderr: "inherit",
-    }).exited;
-    return await Bun.file(verdict).text();
-  } finally {
-    rmSync(dir, { recursive: true });
-  }
+  return runApart(join(import.meta.dir, "namespaces/rounds.ts"), plan);
 }
 
 test.skipIf(WHY_NOT !== null)(

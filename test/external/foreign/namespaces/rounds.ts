@@ -4,10 +4,11 @@
  */
 import { Violation } from "../../../simulation/history.ts";
 import { Chance } from "../../../support/chance.ts";
+import { machinesOf, printLogs, supervised, tell } from "./cluster.ts";
 import { Clients, PARTITIONS } from "./clients.ts";
 import { FAULTS } from "./faults.ts";
 import { Inspector } from "./inspector.ts";
-import { CONTROLLER_PORT, Machine } from "./machine.ts";
+import type { Machine } from "./machine.ts";
 import { hostOf, makeBridge } from "./network.ts";
 
 export interface Plan {
@@ -19,59 +20,23 @@ export interface Plan {
   readonly properties: Readonly<Record<string, string>>;
 }
 
-/** This timeout only guards against hangs. */
-const STEP_MS_MAX = 120_000;
 const JUDGE_EVERY = 20;
 /** A fault may be shorter or longer than the timeouts below. */
 const FAULT_MS_MAX = 3_500;
-const LOG_LINES_SHOWN = 100;
-const PROPERTIES = {
-  "broker.heartbeat.interval.ms": "300",
-  "broker.session.timeout.ms": "1500",
-  "replica.lag.time.max.ms": "2000",
-  "controller.quorum.fetch.timeout.ms": "1000",
-  "controller.quorum.election.timeout.ms": "500",
-  "replica.socket.timeout.ms": "3000",
-  "leader.imbalance.check.interval.seconds": "5",
-  "metadata.log.max.record.bytes.between.snapshots": "20000",
-  "auto.create.topics.enable": "false",
-  "min.insync.replicas": "2",
-  "offsets.topic.num.partitions": "2",
-  "transaction.state.log.num.partitions": "2",
-  "share.coordinator.state.topic.num.partitions": "2",
-  "transaction.abort.timed.out.transaction.cleanup.interval.ms": "1000",
-};
 
 const plan = JSON.parse(process.argv[2]!) as Plan;
 await makeBridge();
 const ids = Array.from({ length: plan.nodes }, (_, index) => index + 1);
-const voters = ids.map((id) => `${id}@${hostOf(id)}:${CONTROLLER_PORT}`).join();
-const machines = ids.map(
-  (id) => new Machine(id, { ...PROPERTIES, "controller.quorum.voters": voters, ...plan.properties }),
-);
+const machines = machinesOf(ids, plan.properties);
 const chance = new Chance(plan.seed);
 const clients = new Clients(ids.map(hostOf), new Chance(plan.seed + 1));
 const inspector = new Inspector(machines);
 
-function tell(line: string): void {
-  console.error(`${new Date().toISOString().slice(11, 23)} ${line}`);
-}
-
 /** Waits for `work`. Rejects on a node exit, a client error or a timeout. */
-async function step<Result>(what: string, work: Promise<Result>): Promise<Result> {
-  const failed = Promise.withResolvers<never>();
-  const deadline = performance.now() + STEP_MS_MAX;
-  const watch = setInterval(() => {
-    try {
-      for (const machine of machines) machine.supervise();
-    } catch (error) {
-      failed.reject(error);
-    }
-    if (clients.wrong !== null) failed.reject(clients.wrong);
-    if (performance.now() > deadline)
-      failed.reject(new Error(`never: ${what}: ${inspector.missing} ${[...clients.waiting].join()}`));
-  }, 50);
-  return Promise.race([work, failed.promise]).finally(() => clearInterval(watch));
+function step<Result>(what: string, work: Promise<Result>): Promise<Result> {
+  return supervised(machines, work, (isLate) =>
+    isLate ? new Error(`never: ${what}: ${inspector.missing} ${[...clients.waiting].join()}`) : clients.wrong,
+  );
 }
 
 async function mendAll(): Promise<void> {
@@ -143,7 +108,6 @@ try {
   console.log("no anomaly");
 } catch (error) {
   console.log(error instanceof Violation ? `anomaly: ${error.message}` : `failure: ${(error as Error).stack}`);
-  for (const { id, log } of machines)
-    console.log(`\nnode ${id}\n${log.split("\n").slice(-LOG_LINES_SHOWN).join("\n")}`);
+  printLogs(machines);
 }
 process.exit();
