@@ -63,6 +63,10 @@ const SEEDS_MIN: Readonly<Record<Probe, number>> = {
   "metadata change is split": SHORT,
   "committed metadata is applied in slices": SHORT,
   "replicas wait in the backlog": SHORT,
+  "a witness does not confirm a leader": SHORT,
+  "a marker proves a leader": SHORT,
+  "a conditional write is repeated": FULL,
+  "a transaction meets a locked key": SHORT,
 };
 
 export class ProbeCounts {

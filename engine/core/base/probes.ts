@@ -52,7 +52,11 @@ export type Probe =
   | "a sick quorum leader is challenged"
   | "metadata change is split"
   | "committed metadata is applied in slices"
-  | "replicas wait in the backlog";
+  | "replicas wait in the backlog"
+  | "a witness does not confirm a leader"
+  | "a marker proves a leader"
+  | "a conditional write is repeated"
+  | "a transaction meets a locked key";
 
 let listener: ((name: Probe) => void) | null = null;
 

@@ -1,4 +1,5 @@
 import type { Store } from "../../cluster/store/store.ts";
+import { probe } from "../../core/base/probes.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { Lifetime } from "../../io/async/lifetime.ts";
@@ -47,5 +48,6 @@ export class LeaderProofs {
     const result = partition.appendMarker({ ...marker, timestamp: this.#store.clock.wallMs() });
     if (!result.ok) throw new KafkaError(result.errorCode, result.message);
     await partition.committed(result);
+    probe("a marker proves a leader");
   }
 }

@@ -1,3 +1,4 @@
+import { probe } from "../../core/base/probes.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import { LOOKUP_WAIT_MS_MAX } from "../../core/wire/api/1004_key_lookup.ts";
@@ -152,7 +153,10 @@ export class WriteCall {
     for (;;) {
       this.#requireLed();
       const written = this.#parts.filter(({ batches }) => batches.length > 0);
-      if (written.some((part) => part.isStored())) return this.#done(written.map((part) => part.storedOffset()));
+      if (written.some((part) => part.isStored())) {
+        probe("a conditional write is repeated");
+        return this.#done(written.map((part) => part.storedOffset()));
+      }
       for (const part of written) part.requireAcceptable();
       const undecided = all.filter((condition) => !condition.isDecidable());
       const conflicts = undecided.length > 0 ? await this.#decide(undecided, deadlineMs) : conflictsOf(all);

@@ -1,4 +1,5 @@
 import type { Client } from "../../../cluster/client/client.ts";
+import { probe } from "../../../core/base/probes.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
 import { databaseWriteRequest } from "../../../core/wire/api/1005_database_write.ts";
@@ -59,6 +60,7 @@ export class GroupSender {
         } catch (error) {
           await this.#prepareRetry(operation, plan, error, spreadMs);
           spreadMs = Math.min(RESTART_SPREAD_MS_MAX, 2 * spreadMs);
+          if (isLocked(error)) probe("a transaction meets a locked key");
           waitsForKeys ||= isLocked(error);
         }
       }

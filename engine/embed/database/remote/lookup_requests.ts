@@ -1,5 +1,6 @@
 import type { Client } from "../../../cluster/client/client.ts";
 import { ConnectionLost } from "../../../cluster/client/connection_lost.ts";
+import { probe } from "../../../core/base/probes.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
 import { LOOKUP_ITEMS_MAX, Role, keyLookupRequest, keyLookupResponse } from "../../../core/wire/api/1004_key_lookup.ts";
@@ -77,6 +78,7 @@ export class LookupRequests {
     const awaited = findings.witnesses.map((id) => testimonies.get(id) ?? this.#testimony(id, route, usesIndex));
     const epochs = await operation.during(within(clock, WITNESS_MS_MAX, Promise.all(awaited), () => [null]));
     if (epochs.every((epoch) => epoch !== null && epoch <= findings.leaderEpoch)) return findings;
+    probe("a witness does not confirm a leader");
     if (epochs.includes(null)) this.#commitsUntilMs.set(route, clock.monotonicMs() + COMMITTING_MS);
     await operation.during(route.renew());
     throw new ConnectionLost(`the leader of ${route.name} is not confirmed by its followers`);
