@@ -78,10 +78,10 @@ const AFTER_CUT_ONE_IN = 2;
 /** The leader has retried its request to the controller by then. */
 const NEWS_MS_MIN = 1_000;
 /**
- * Produce, Fetch, JoinGroup, SyncGroup, AddPartitionsToTxn, EndTxn, TxnOffsetCommit, ConsumerGroupHeartbeat, and most
- * often WriteTxnMarkers.
+ * Produce, Fetch, JoinGroup, SyncGroup, AddPartitionsToTxn, EndTxn, TxnOffsetCommit, ConsumerGroupHeartbeat,
+ * DatabaseWrite, and most often WriteTxnMarkers.
  */
-const LATE_REQUESTS = [0, 1, 11, 14, 24, 26, 28, 68, 27, 27, 27, 27, 27, 27];
+const LATE_REQUESTS = [0, 1, 11, 14, 24, 26, 28, 68, 1005, 27, 27, 27, 27, 27, 27];
 /** Vote, BeginQuorumEpoch, EndQuorumEpoch, AlterPartition, BrokerRegistration, BrokerHeartbeat. */
 const LATE_TO_CONTROLLERS = [52, 53, 54, 56, 62, 63];
 const LATE_REQUESTS_MAX = 4;
@@ -377,7 +377,7 @@ export class Faults {
     const key = chance.one(this.#strikeQuorum === null ? LATE_REQUESTS : [...LATE_REQUESTS, ...LATE_TO_CONTROLLERS]);
     let left = 1 + chance.below(LATE_REQUESTS_MAX);
     network.delayOf = (from, bytes) => {
-      if (this.#isCalm || bytes[API_KEY_AT] !== key) return 0;
+      if (this.#isCalm || bytes[API_KEY_AT] !== (key & 0xff)) return 0;
       if (--left === 0) network.delayOf = null;
       const sender = machines.find(({ hosts }) => hosts.includes(from));
       const isKilled = sender !== undefined && chance.is(0.5);

@@ -428,6 +428,24 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     right: 'source === "client" && this.log.config.schemaRegistryManaged',
     wrong: "false",
   },
+  "unconfirmed-lookup": {
+    what: "the library believes a leader without asking its witnesses",
+    file: "engine/embed/database/remote/lookup_requests.ts",
+    right: "if (findings.witnesses.length === 0) return findings;",
+    wrong: "return findings;",
+  },
+  "unverified-check": {
+    what: "a transaction ignores the conditions on keys that it does not write",
+    file: "engine/embed/database/remote/transactions.ts",
+    right: "if (checks.length === 0) return;",
+    wrong: "return;",
+  },
+  "unguarded-position": {
+    what: "a transaction saves a position that another reader has moved",
+    file: "engine/embed/database/remote/transactions.ts",
+    right: "if (moved >= 0) throw",
+    wrong: "if (false) throw",
+  },
 };
 
 /** Must be called before any engine module is imported. */

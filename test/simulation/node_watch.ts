@@ -7,8 +7,8 @@ import type { SimulatedDisk } from "../support/simulated/disk_simulated.ts";
 
 /** The request timeout of the simulation's clients, plus the interval at which a broker checks deadlines. */
 const OWN_TIMEOUT_MS = 1_500 + 1_100;
-/** The same for a broker that writes to `__remote_log_metadata`. */
-const CATALOG_TIMEOUT_MS = 5_000 + 1_100;
+/** The same for a broker that writes to `__remote_log_metadata`, and for the library. */
+const ENGINE_TIMEOUT_MS = 5_000 + 1_100;
 /** The limit for requests without their own timeout: the longest chain of broker-side timeouts. */
 const BROKER_TIMEOUT_MS = 16_000;
 /** Omits fetches, which a broker drops with their connection, and forwarded requests, which close it on timeout. */
@@ -36,6 +36,8 @@ const RESPONSE_MS_MAX: Readonly<Record<string, number>> = {
       "ConsumerGroupHeartbeat",
       "AddOffsetsToTxn",
       "TxnOffsetCommit",
+      "KeyLookup",
+      "DatabaseWrite",
     ].map((name) => [name, BROKER_TIMEOUT_MS]),
   ),
 };
@@ -154,8 +156,8 @@ export class NodeWatch {
         continue;
       }
       const waitedMs = Math.min(clock.monotonicMs() - takenUpAt, nowMs - this.#frozenUntilMs);
-      const isOfCatalog = name === "Produce" && call.clientId?.startsWith("broker-") === true;
-      if (waitedMs > (isOfCatalog ? CATALOG_TIMEOUT_MS : RESPONSE_MS_MAX[name]!))
+      const isOfEngine = name === "Produce" && /^(broker|library)-/.test(call.clientId ?? "");
+      if (waitedMs > (isOfEngine ? ENGINE_TIMEOUT_MS : RESPONSE_MS_MAX[name]!))
         return `${name} of ${call.clientId} has no response after ${Math.round(waitedMs)} ms`;
     }
     return this.#wrong;

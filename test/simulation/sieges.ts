@@ -4,6 +4,7 @@
  */
 import type { Chance } from "../support/chance.ts";
 import { CONTROLLER, SESSION_MS } from "./cluster.ts";
+import { LEDGER } from "./library/library_user.ts";
 import type { Machine } from "./machine.ts";
 
 /** The faults that a sequence can inject. Each one ends automatically. */
@@ -28,7 +29,10 @@ export interface Replicas {
 }
 
 /** The topic that a sequence targets, if it is not chosen at random. */
-export const SIEGED_TOPICS: ReadonlyMap<string, string> = new Map([["a late letter", "__transaction_state"]]);
+export const SIEGED_TOPICS: ReadonlyMap<string, string> = new Map([
+  ["a late letter", "__transaction_state"],
+  ["two leaders", LEDGER],
+]);
 
 /** A sequence that takes longer than usual returns its duration in ms. */
 export const SIEGES: Readonly<Record<string, (weapons: Weapons, replicas: Replicas) => number | void>> = {
@@ -110,6 +114,8 @@ export const SIEGES: Readonly<Record<string, (weapons: Weapons, replicas: Replic
     part(leader.name, CONTROLLER, 6_000);
     part(leader.name, chance.one([next, last]).name, 2_000 + chance.below(1_500));
   },
+  // Clients can still look keys up at the old leader while its successor acknowledges writes.
+  "two leaders": (weapons, { leader }) => weapons.isolate(leader, untilReplaced(weapons.chance) + 2_500),
 };
 
 /** Returns slightly more than the time that the controller takes to fence a silent broker. */

@@ -29,6 +29,7 @@ import { History, Violation } from "./history.ts";
 import { codesIn } from "./injected_errors.ts";
 import { Invariants, checkFencing } from "./invariants.ts";
 import { LeaderAcks } from "./leader_acks.ts";
+import { StoryLibrary } from "./library/story_library.ts";
 import type { Machine } from "./machine.ts";
 import { moreClients } from "./actors/more_clients.ts";
 import type { StoryClient } from "./actors/more_clients.ts";
@@ -170,6 +171,7 @@ class Story {
   readonly #staleStarts = new Set<string>();
   #flipped: readonly Rot[] = [];
   readonly #tier: StoryTier | null;
+  readonly #library: StoryLibrary;
   readonly #replicasMin: number;
   readonly #metadataVersion: number | undefined;
 
@@ -241,6 +243,14 @@ class Story {
           endsInDamage: this.#endsInDamage,
           isAtRest: () => this.#cluster.whatIsMissing() === "" && this.#whatIsMissing() === "",
         });
+    this.#library = new StoryLibrary({
+      cluster: this.#cluster,
+      caller: this.#caller("librarian"),
+      replicasMin: this.#replicasMin,
+      isOver: () => this.#isDone,
+      mayBeCorrupt: () => this.#damaged.length > 0,
+      tell: (line) => void (options.isVerbose === true && this.#tell(`    ${line}`)),
+    });
   }
 
   /** Fails the run with this error after the current event. */
@@ -324,7 +334,7 @@ class Story {
     using _watching = watchProbes((name) => probes.add(name));
     const { network, time } = this.#world;
     this.#cluster.startAll();
-    this.#world.wait(this.#createTopic());
+    this.#world.wait(Promise.all([this.#createTopic(), this.#library.open()]));
     const actors = this.#actors();
     this.#faults.begin();
     this.#play(actors);
@@ -558,6 +568,7 @@ class Story {
       client("committer", (chance) => (chance.is(0.6) ? committer.commit() : committer.check())),
       ...this.#groups(),
       ...(this.#tier === null ? [] : [this.#tier.client]),
+      this.#library.client,
       ...(this.#world.random("registry").below(3) === 0 ? [this.#registryUser()] : []),
       ...moreClients({
         nodes,
@@ -679,5 +690,6 @@ class Story {
     this.#history.judge(logs);
     this.#leaderAcks.judge(logs);
     this.#output.check(this.#cluster, this.#finalOffsets);
+    this.#library.judge();
   }
 }

@@ -12,6 +12,7 @@ import { CONTROLLER } from "../cluster.ts";
 import { ClusterHarness } from "../cluster_harness.ts";
 import { sendLaterEpoch } from "../later_epoch.ts";
 import { GROUP_SEQUENCES } from "../groups/group_sequences.ts";
+import { LIBRARY_SEQUENCES } from "./library_sequences.ts";
 import { OPERATION_SEQUENCES } from "./operation_sequences.ts";
 import { RECOVERY_SEQUENCES } from "./recovery_sequences.ts";
 import { REGISTRY_SEQUENCES } from "./registry_sequences.ts";
@@ -331,6 +332,7 @@ const SAME_WAY: Readonly<Record<string, string>> = { "kip-101": "kip-279", "lead
 /** Throws if acknowledged records are lost or replicas diverge permanently. */
 export function runSequence(name: string): void {
   if (Object.hasOwn(GROUP_SEQUENCES, name)) return GROUP_SEQUENCES[name]!();
+  if (Object.hasOwn(LIBRARY_SEQUENCES, name)) return LIBRARY_SEQUENCES[name]!();
   if (Object.hasOwn(OPERATION_SEQUENCES, name)) return OPERATION_SEQUENCES[name]!();
   if (Object.hasOwn(RECOVERY_SEQUENCES, name)) return RECOVERY_SEQUENCES[name]!();
   if (Object.hasOwn(REGISTRY_SEQUENCES, name)) return REGISTRY_SEQUENCES[name]!();
