@@ -19,6 +19,7 @@ or more also fails if it misses a code probe.
                    (default: in turns)
   --operations N   what clients do in a story (default 200)
   --damage         end every run with disk damage
+  --library        give every run the clients of the library's connect (default: a third)
   --liveness       one fault stays for good, and the other nodes must commit without delay or further changes
   --ailment NAME   with --liveness: that fault (default: in turns)
   --story SEED     one story, told as it happens
@@ -43,6 +44,7 @@ const { values } = parseArgs({
     json: { type: "boolean" },
     probes: { type: "boolean" },
     damage: { type: "boolean" },
+    library: { type: "boolean" },
     liveness: { type: "boolean" },
     ailment: { type: "string" },
     help: { type: "boolean" },
@@ -75,13 +77,14 @@ function storyOf(seed: number): StoryOptions {
   if (nodes !== 3 && nodes !== 5) refuse("--nodes: 3 or 5");
   const wanted = values.controllers ?? shape.controllers;
   const controllers = CONTROLLERS.find((each) => each === wanted) ?? refuse(`--controllers: ${CONTROLLERS.join(", ")}`);
-  return { seed, nodes, controllers, operations: count("operations", 200), forcesDamage: values.damage === true };
+  const forced = { forcesDamage: values.damage === true, forcesLibrary: values.library === true };
+  return { seed, nodes, controllers, operations: count("operations", 200), ...forced };
 }
 
 function replayOf({ controllers, nodes, operations, seed }: StoryOptions): string {
   const bug = values.bug === undefined ? "" : ` --bug ${values.bug}`;
-  const damage = values.damage === true ? " --damage" : "";
-  return `npm run simulate -- --story ${seed} --operations ${operations} --nodes ${nodes} --controllers ${controllers}${damage}${bug}`;
+  const forced = (["damage", "library"] as const).map((name) => (values[name] === true ? ` --${name}` : "")).join("");
+  return `npm run simulate -- --story ${seed} --operations ${operations} --nodes ${nodes} --controllers ${controllers}${forced}${bug}`;
 }
 
 interface Failure {

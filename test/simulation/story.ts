@@ -54,6 +54,8 @@ export interface StoryOptions {
   readonly operations: number;
   /** Ends the run with disk damage, whatever the seed says. */
   readonly forcesDamage?: boolean;
+  /** Runs the library's clients, whatever the seed says. */
+  readonly forcesLibrary?: boolean;
   /** Also passes the nodes' log lines to `tell`. */
   readonly isVerbose?: boolean;
   /** Receives each fault and its outcome as they happen. */
@@ -171,7 +173,7 @@ class Story {
   readonly #staleStarts = new Set<string>();
   #flipped: readonly Rot[] = [];
   readonly #tier: StoryTier | null;
-  readonly #library: StoryLibrary;
+  readonly #library: StoryLibrary | null;
   readonly #replicasMin: number;
   readonly #metadataVersion: number | undefined;
 
@@ -243,14 +245,17 @@ class Story {
           endsInDamage: this.#endsInDamage,
           isAtRest: () => this.#cluster.whatIsMissing() === "" && this.#whatIsMissing() === "",
         });
-    this.#library = new StoryLibrary({
-      cluster: this.#cluster,
-      caller: this.#caller("librarian"),
-      replicasMin: this.#replicasMin,
-      isOver: () => this.#isDone,
-      mayBeCorrupt: () => this.#damaged.length > 0,
-      tell: (line) => void (options.isVerbose === true && this.#tell(`    ${line}`)),
-    });
+    const hasLibrary = this.#world.random("library").below(3) === 0 || options.forcesLibrary === true;
+    this.#library = !hasLibrary
+      ? null
+      : new StoryLibrary({
+          cluster: this.#cluster,
+          caller: this.#caller("librarian"),
+          replicasMin: this.#replicasMin,
+          isOver: () => this.#isDone,
+          mayBeCorrupt: () => this.#damaged.length > 0,
+          tell: (line) => void (options.isVerbose === true && this.#tell(`    ${line}`)),
+        });
   }
 
   /** Fails the run with this error after the current event. */
@@ -334,7 +339,7 @@ class Story {
     using _watching = watchProbes((name) => probes.add(name));
     const { network, time } = this.#world;
     this.#cluster.startAll();
-    this.#world.wait(Promise.all([this.#createTopic(), this.#library.open()]));
+    this.#world.wait(Promise.all([this.#createTopic(), this.#library?.open()]));
     const actors = this.#actors();
     this.#faults.begin();
     this.#play(actors);
@@ -568,7 +573,7 @@ class Story {
       client("committer", (chance) => (chance.is(0.6) ? committer.commit() : committer.check())),
       ...this.#groups(),
       ...(this.#tier === null ? [] : [this.#tier.client]),
-      this.#library.client,
+      ...(this.#library === null ? [] : [this.#library.client]),
       ...(this.#world.random("registry").below(3) === 0 ? [this.#registryUser()] : []),
       ...moreClients({
         nodes,
@@ -690,6 +695,6 @@ class Story {
     this.#history.judge(logs);
     this.#leaderAcks.judge(logs);
     this.#output.check(this.#cluster, this.#finalOffsets);
-    this.#library.judge();
+    this.#library?.judge();
   }
 }
