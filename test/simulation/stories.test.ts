@@ -44,6 +44,7 @@ test("one seed is one story, step for step", async () => {
       nodes: 3,
       controllers: "combined",
       operations: 200,
+      forcesLibrary: true,
       tell: (line) => lines.push(line),
     });
     return { lines, report };
