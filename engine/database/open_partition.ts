@@ -76,7 +76,7 @@ export class OpenPartition<Source extends SourcePartition = SourcePartition> imp
     const drop = async (index: KeyIndex | null): Promise<void> => {
       await index?.close(false);
       const { disk } = this.partition.log;
-      for (const path of removesFiles ? indexPaths(this.partition) : []) {
+      for (const path of removesFiles ? await indexPaths(this.partition) : []) {
         if (!disk.hasThreads) disk.remove(path);
         else if (!this.partition.isGone) await disk.removeLater(path);
       }

@@ -103,6 +103,8 @@ export interface Disk extends DiskLookup, DiskHealth {
 export interface DiskLookup {
   /** Names in a directory, sorted. */
   list(dir: string): string[];
+  /** Empty if there is no such directory. */
+  listLater(dir: string): Promise<string[]>;
   /** In no order, with what each name is: saves a stat for each, and sorting where there are very many. */
   listEntries(dir: string): DirectoryEntry[];
   exists(path: string): boolean;

@@ -54,9 +54,6 @@ export class IndexFiles {
   readonly #open = new Set<DiskFile>();
   /** The paths of the stored checkpoint. */
   #saved: readonly string[] = [];
-  /** The paths that may exist. */
-  readonly #known = new Set<string>();
-  #hasListed = false;
   #wanted: Checkpoint | null = null;
   #saving: Promise<void> | null = null;
 
@@ -152,20 +149,15 @@ export class IndexFiles {
     const manifest: Manifest = { format: FORMAT, topicId, lastBatch, runs: named };
     const bytes = Buffer.concat([new Uint8Array(CRC_BYTES), Buffer.from(JSON.stringify(manifest))]);
     writeInt32(bytes, 0, scans().crc32c(bytes, CRC_BYTES, bytes.length) | 0);
-    this.#known.add(this.#manifestPath);
     if (this.isWritable) await log.disk.replaceFileLater(this.#manifestPath, bytes);
     this.#saved = [this.#manifestPath, ...files.map(({ path }) => path)];
   }
 
   async #removeUnused(): Promise<void> {
-    // A listing is on the event loop, so a broker makes only one, for the files that a crash has left.
-    if (!this.#hasListed || !this.reads.isServing)
-      for (const path of indexPaths(this.#partition)) this.#known.add(path);
-    this.#hasListed = true;
+    const listed = await indexPaths(this.#partition);
     const kept = new Set([...this.#saved, ...Array.from(this.#open, ({ path }) => path)]);
-    for (const path of this.#known.difference(kept)) {
+    for (const path of new Set(listed).difference(kept)) {
       if (this.isWritable) await this.#partition.log.disk.removeLater(path);
-      this.#known.delete(path);
     }
   }
 
@@ -187,13 +179,12 @@ export class IndexFiles {
     const { dir, disk } = this.#partition.log;
     const file = disk.file(`${dir}/${name}`);
     this.#open.add(file);
-    this.#known.add(file.path);
     return new FileStore(file, this.reads);
   }
 }
 
-export function indexPaths({ isGone, log: { dir, disk } }: SourcePartition): string[] {
-  if (isGone || !disk.isDirectory(dir)) return [];
+export async function indexPaths({ isGone, log: { dir, disk } }: SourcePartition): Promise<string[]> {
+  if (isGone) return [];
   const isOfIndex = (name: string): boolean => name.startsWith(KEY_INDEX_FILE) && !name.startsWith(DELETED_KEYS_FILE);
-  return disk.list(dir).flatMap((name) => (isOfIndex(name) ? `${dir}/${name}` : []));
+  return (await disk.listLater(dir)).flatMap((name) => (isOfIndex(name) ? `${dir}/${name}` : []));
 }

@@ -129,6 +129,15 @@ export class NodeDisk implements Disk {
     return this.#latch.run("list", dir, () => this.#descriptors.withRoom(() => fs.readdirSync(dir))).sort();
   }
 
+  async listLater(dir: string): Promise<string[]> {
+    try {
+      return (await fs.promises.readdir(dir)).sort();
+    } catch (error) {
+      if (codeOf(error) === "ENOENT") return [];
+      throw this.#latch.capture("list", dir, error);
+    }
+  }
+
   listEntries(dir: string): DirectoryEntry[] {
     const read = () => fs.readdirSync(dir, { withFileTypes: true });
     const found = this.#latch.run("list", dir, () => this.#descriptors.withRoom(read));

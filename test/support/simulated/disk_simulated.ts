@@ -295,6 +295,10 @@ export class SimulatedDisk implements Disk, SimulatedHost {
     return [...this.#directory("list", dir).entries.keys()].sort();
   }
 
+  async listLater(dir: string): Promise<string[]> {
+    return this.soon("stat", () => (this.isDirectory(dir) ? this.list(dir) : []));
+  }
+
   listEntries(dir: string): DirectoryEntry[] {
     const { entries } = this.#directory("list", dir);
     return this.list(dir).map((name) => ({

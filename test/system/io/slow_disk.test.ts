@@ -290,7 +290,7 @@ describe.skipIf(!canRun)("the event loop", () => {
     }
   });
 
-  test("only lists the directory of a key index, whether it builds, merges, loads or drops one", async () => {
+  test("makes no disk call for a key index, whether it builds, merges, loads or drops one", async () => {
     const properties = { "num.io.threads": 3, "flush.mode": "os", "offsets.topic.num.partitions": 1 };
     const opened = async () => {
       const db = await connect(`kafka://${broker.address}`);
@@ -301,11 +301,6 @@ describe.skipIf(!canRun)("the event loop", () => {
       return { db, topic };
     };
     const indexFiles = () => readdirSync(join(broker.dataDir, "keyed-0")).filter((name) => name.includes(".keys"));
-    // A Disk cannot list on a thread. An index lists once for the files that a crash has left, and so does its drop.
-    const summaryOf = (lines: string[]) => ({
-      listings: lines.filter((line) => line.includes("O_DIRECTORY")).length,
-      others: lines.filter((line) => !/^\d+ +(statx|openat|getdents64)\(.*\/keyed-0[">]/.test(line)),
-    });
     await start(properties);
     let { db, topic } = await opened();
     const fill = async (from: number, to: number) => {
@@ -320,7 +315,7 @@ describe.skipIf(!canRun)("the event loop", () => {
       expect((await topic.get("k79999"))?.value).toBe(79_999);
       await until(() => indexFiles().length === 2, "the runs are merged into one");
     });
-    expect(summaryOf(building.ofLoop)).toEqual({ listings: 1, others: [] });
+    expect(building.ofLoop).toEqual([]);
     expect(building.calls.some((line) => /unlink.*keys-/.test(line))).toBe(true);
     await db.close();
     producer.close();
@@ -347,7 +342,7 @@ describe.skipIf(!canRun)("the event loop", () => {
       await topic.dropIndex();
     });
     await db.close();
-    expect(summaryOf(loading.ofLoop)).toEqual({ listings: 2, others: [] });
+    expect(loading.ofLoop).toEqual([]);
     expect(indexFiles()).toEqual([]);
   });
 
