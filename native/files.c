@@ -200,6 +200,13 @@ EXPORT double mr_lock(double fd) {
   return (double)call(SYS_FCNTL, (i32)fd, F_OFD_SETLK, (i64)&lock, 0, 0, 0);
 }
 
+#define LOCK_EX_NB (2 | 4)
+
+/* A directory cannot be opened for writing, which mr_lock needs. */
+EXPORT double mr_lock_directory(double fd) {
+  return (double)call(SYS_FLOCK, (i32)fd, LOCK_EX_NB, 0, 0, 0, 0);
+}
+
 #define IN_NONBLOCK_CLOEXEC (04000 | 02000000)
 #define IN_OPEN_ONESHOT (0x20 | 0x80000000L)
 #define F_SETSIG 10

@@ -116,6 +116,8 @@ export interface Native {
    * somebody else holds it. Closing the file releases it. Throws NativeError.
    */
   lockFile(fd: number): boolean;
+  /** False only if somebody else holds it. Not every build and file system can lock a directory. */
+  lockDirectory(fd: number): boolean;
   /** An inotify descriptor for the next three calls. The caller closes it. */
   openWatcher(): number;
   /**

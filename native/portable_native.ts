@@ -189,6 +189,10 @@ export class PortableNative {
     return portableLocks.lockDescriptor(fd);
   }
 
+  lockDirectory(_fd: number): boolean {
+    return true;
+  }
+
   send(_socketFd: number, _bytes: Uint8Array, _at: number, _length: number): number {
     return -ENOSYS;
   }

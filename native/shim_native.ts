@@ -283,6 +283,11 @@ export class ShimNative {
     return true;
   }
 
+  lockDirectory(fd: number): boolean {
+    assertFd(fd);
+    return this.#c.mr_lock_directory(fd) !== -EAGAIN;
+  }
+
   openWatcher(): number {
     return this.#c.mr_open_watcher();
   }

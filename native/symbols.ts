@@ -31,6 +31,7 @@ export const SHIM_SYMBOLS = {
   mr_mmap: { args: ["f64", "f64"], returns: "f64" },
   mr_munmap: { args: ["f64", "f64"], returns: "f64" },
   mr_lock: { args: ["f64"], returns: "f64" },
+  mr_lock_directory: { args: ["f64"], returns: "f64" },
   mr_open_watcher: { args: [], returns: "f64" },
   mr_watch_opens: { args: ["f64", "f64", "ptr"], returns: "f64" },
   mr_unwatch_opens: { args: ["f64", "f64"], returns: "f64" },

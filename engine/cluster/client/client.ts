@@ -226,8 +226,9 @@ export class Client {
     const handshake = { request: saslHandshakeRequest, response: saslHandshakeResponse };
     const { errorCode, mechanisms } = await this.call(handshake, { mechanism: login.mechanism });
     if (errorCode !== ErrorCode.NONE) {
-      const offered = mechanisms.length === 0 ? "no SASL mechanism" : mechanisms.join(", ");
-      const text = `the broker has no ${login.mechanism} there, but ${offered}`;
+      const text = mechanisms.length === 0
+        ? "this listener has no SASL mechanism: connect without a user"
+        : `the broker has no ${login.mechanism} there, but ${mechanisms.join(", ")}`;
       throw new KafkaError(errorCode as ErrorCode, text);
     }
     let lifetimeMs = 0;

@@ -6,7 +6,7 @@ import { ConnectionClosed, ConnectionLost } from "./connection_lost.ts";
 import { findErrorMessage } from "./error_message.ts";
 import { checkSchemes, parseServers } from "./server_address.ts";
 import type { ServerAddress } from "./server_address.ts";
-import { within } from "../../io/async/wait.ts";
+import { ignore, within } from "../../io/async/wait.ts";
 import type { Clock } from "../../io/clock.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError, UsageError } from "../../core/model/errors.ts";
@@ -39,6 +39,27 @@ export function placeOf(name: string, topic: ValueOf<typeof metadataResponse>["t
 
 function isSame(one: ServerAddress, other: ServerAddress): boolean {
   return one.host === other.host && one.port === other.port;
+}
+
+/** Tries the next item when one has failed, or is silent for HEDGE_MS. A broker's refusal is final. */
+async function hedged<Item, Result>(
+  clock: Clock | undefined,
+  items: readonly Item[],
+  attemptWith: (item: Item) => Promise<Result>,
+): Promise<Result> {
+  const attempts: Promise<Result>[] = [];
+  for (const item of items) {
+    const attempt = attemptWith(item);
+    attempts.push(attempt);
+    const isServed = Promise.race([attempt, Promise.any(attempts)]).then(
+      () => true,
+      (error: unknown) => error instanceof KafkaError,
+    );
+    if (await (clock === undefined ? isServed : within(clock, HEDGE_MS, isServed))) {
+      return Promise.race([attempt, Promise.any(attempts)]);
+    }
+  }
+  return Promise.any(attempts).catch(({ errors }: AggregateError) => Promise.reject(errors[0]));
 }
 
 /** Connections to the brokers of one cluster, made as they are needed, and again when they are lost. */
@@ -87,6 +108,28 @@ export class Cluster {
       }
     }
     throw new UsageError(connectFailureText(failures, security), { cause: failures[0] });
+  }
+
+  /** Like `connect`, but a silent server has only a head start over the next. The lifetime closes what is left. */
+  static async connectSoon(
+    servers: string,
+    clientId: string,
+    clock: Clock,
+    rest: ClientSecurity & Omit<ClientOptions, "host" | "port" | "clientId">,
+  ): Promise<Cluster> {
+    const [options, addresses] = [{ clientId, clock, ...rest }, parseServers(servers)];
+    const attempts: Promise<Client>[] = [];
+    const connect = (address: ServerAddress): Promise<Client> =>
+      attempts[attempts.push(Client.connect({ ...options, ...address })) - 1]!;
+    let first: Client | null = null;
+    try {
+      return new Cluster(options, addresses, (first = await hedged(clock, addresses, connect)));
+    } catch (error) {
+      if (!(error instanceof ConnectionLost)) throw error;
+      throw new UsageError(connectFailureText([error], rest), { cause: error });
+    } finally {
+      for (const attempt of attempts) attempt.then((client) => client === first || client.close(), ignore);
+    }
   }
 
   /** Then others lead when one dies. */
@@ -152,19 +195,9 @@ export class Cluster {
    */
   async anyInTurn<Result>(ask: (client: Client) => Promise<Result>): Promise<Result> {
     const addresses = this.#knownAddresses;
-    const [first, attempts, { clock }] = [this.#turn++, [] as Promise<Result>[], this.#options];
-    for (let at = 0; at < addresses.length; at++) {
-      const attempt = this.#connection(...addresses[(first + at) % addresses.length]!).then(ask);
-      attempts.push(attempt);
-      const isServed = Promise.race([attempt, Promise.any(attempts)]).then(
-        () => true,
-        (error: unknown) => error instanceof KafkaError,
-      );
-      if (await (clock === undefined ? isServed : within(clock, HEDGE_MS, isServed))) {
-        return Promise.race([attempt, Promise.any(attempts)]);
-      }
-    }
-    return Promise.any(attempts).catch(({ errors }: AggregateError) => Promise.reject(errors[0]));
+    const first = this.#turn++;
+    const inTurn = addresses.map((_, at) => addresses[(first + at) % addresses.length]!);
+    return hedged(this.#options.clock, inTurn, (address) => this.#connection(...address).then(ask));
   }
 
   /**

@@ -237,8 +237,11 @@ export class Store implements MetadataAccess {
     requester?: Requester,
   ): Promise<readonly CreatedTopic[]> {
     return this.controller?.createTopics(requests, this.config, how, requester) ??
-      createOwnTopics(this.#parts, requests, how);
+      createOwnTopics(this.#parts, requests.map(this.completeTopic), how);
   }
+
+  /** Whoever serves a single node's directory can add configs to the topics that clients create. */
+  completeTopic = (request: TopicRequest): TopicRequest => request;
 
   async change<Result extends Outcome>(plan: Planner<Result>, how = CHANGE): Promise<readonly Result[]> {
     const results = await this.#parts.metadata.change(plan, how);

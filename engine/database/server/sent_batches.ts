@@ -66,6 +66,17 @@ export class SentBatches {
     return (await this.#append(this.batches.at(-1)!, null)) - before;
   }
 
+  /**
+   * For a retry that is not stored. The log has forgotten a producer whose sequence has begun, and may have forgotten
+   * one whose first batch looked expired from the start. Throws KafkaError, which leaves the outcome open.
+   */
+  requireRemembered(expiredBeforeMs: number): void {
+    const [{ name, partition }, { baseSequence, producerId }] = [this.target, this.#headers[0]!];
+    if (partition.log.producers.has(producerId)) return;
+    if (baseSequence === 0 && batch.maxTimestampOf(this.batches.at(-1)!.bytes, 0) > expiredBeforeMs) return;
+    throw new KafkaError(ErrorCode.UNKNOWN_PRODUCER_ID, `${name} no longer knows whether it has stored this write`);
+  }
+
   /** Other writes share a joint commit, so any refusal of these batches must be found first. Throws KafkaError. */
   requireAcceptable(): void {
     const [{ name, partition }, header] = [this.target, this.#headers[0]!];

@@ -66,6 +66,10 @@ export class WriteCall {
     return this.#saves.length > 0 || this.#parts.reduce((sum, { batches }) => sum + batches.length, 0) > 1;
   }
 
+  get #expiredBeforeMs(): number {
+    return this.#call.services.clock.wallMs() - this.#served.engine.store.config.number("producer.id.expiration.ms");
+  }
+
   get #hasWitnesses(): boolean {
     return this.#parts.some(({ target }) => target.partition.electableReplicas.length > 0);
   }
@@ -73,7 +77,9 @@ export class WriteCall {
   async #admit(): Promise<void> {
     const [{ partitions, positions, transactionalId }, call, served] = [this.#request, this.#call, this.#served];
     const count = partitions.reduce((sum, each) => sum + 1 + each.batches.length + each.conditions.length, 0);
-    if (count + positions.length > WRITE_ITEMS_MAX) throw needsTransaction();
+    if (count + positions.length > WRITE_ITEMS_MAX) {
+      throw transactionalId === null ? needsTransaction() : invalid(`more than ${WRITE_ITEMS_MAX} conditions`);
+    }
     const rights = call.services.access?.rightsOf(call);
     if (transactionalId !== null && rights?.allow(WRITE_ID, transactionalId) === false) {
       throw new KafkaError(ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, `not authorized for ${transactionalId}`);
@@ -157,6 +163,7 @@ export class WriteCall {
         probe("a conditional write is repeated");
         return this.#done(written.map((part) => part.storedOffset()));
       }
+      if (this.#request.isRetry) for (const part of written) part.requireRemembered(this.#expiredBeforeMs);
       for (const part of written) part.requireAcceptable();
       const undecided = all.filter((condition) => !condition.isDecidable());
       const conflicts = undecided.length > 0 ? await this.#decide(undecided, deadlineMs) : conflictsOf(all);

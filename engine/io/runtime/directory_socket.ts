@@ -19,7 +19,7 @@ import { PortableSocket } from "../portable_socket.ts";
 import type { TcpEvents, TcpStream } from "../tcp_stream.ts";
 
 /** What the owner advertises. Its clients need no address, but Kafka's protocol has one. */
-export const OWNER_ADDRESS = { host: "owner", port: 1 } as const;
+export const OWNER_ADDRESS = { host: "directory-owner", port: 1 } as const;
 
 /** The address of a socket has 104 bytes on macOS, and 108 on Linux. */
 const PATH_BYTES_MAX = 103;

@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, realpathSync } from "node:fs";
+import { existsSync, mkdirSync, realpathSync, statSync } from "node:fs";
 import { basename, dirname, isAbsolute, join, relative, resolve, sep } from "node:path";
 import { DIRECTORY_MODE } from "../../../native/file_modes.ts";
 
@@ -14,6 +14,15 @@ export function realPathOf(given: string): string {
 export function isInside(inner: string, outer: string): boolean {
   const way = relative(outer, inner);
   return way.split(sep)[0] !== ".." && !isAbsolute(way);
+}
+
+/** Whether this process cannot reach the file, or only because it runs as root. */
+export function isOfOtherUser(path: string): boolean {
+  try {
+    return (statSync(path, { throwIfNoEntry: false })?.uid ?? 0) !== 0 && process.geteuid?.() === 0;
+  } catch (error) {
+    return (error as { code?: string }).code === "EACCES";
+  }
 }
 
 /** Creates a directory that only its owner can enter. An existing one keeps its mode. */

@@ -1,12 +1,28 @@
 /** Takes the lock on a lock file, in the way that the native build and the runtime allow. */
 import * as fs from "node:fs";
+import { dirname } from "node:path";
 import { FILE_MODE } from "../../../native/file_modes.ts";
 import type { Native } from "../../../native/native.ts";
 import { openLockedPortably } from "../../../native/portable_native.ts";
 import type { LockedFile } from "../../../native/system_locks.ts";
 
-/** Creates the file if necessary. Returns null if the lock is already held. */
+/**
+ * Creates the file if necessary. Returns null if the lock is already held. People remove lock files that they take for
+ * stale, so the directory is locked too.
+ */
 export function openLockedFile(native: Native, path: string): LockedFile | null {
+  if (native.build === "off") return openNamedFile(native, path);
+  const directory = fs.openSync(dirname(path), fs.constants.O_RDONLY);
+  let file: LockedFile | null = null;
+  try {
+    file = native.lockDirectory(directory) ? openNamedFile(native, path) : null;
+  } finally {
+    if (file === null) fs.closeSync(directory);
+  }
+  return file && { fd: file.fd, close: () => (fs.closeSync(directory), file.close()) };
+}
+
+function openNamedFile(native: Native, path: string): LockedFile | null {
   for (;;) {
     const file = native.capabilities.locks ? openAndLock(native, path) : openLockedPortably(path);
     if (file === null || file.fd === null) return file;

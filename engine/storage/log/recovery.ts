@@ -150,6 +150,8 @@ class LogRecovery {
   #namesChanged: boolean;
   #isEpochFileDamaged = false;
   #scannedBytes = 0;
+  /** The state began empty at the log start. */
+  #lacksDeletedProducers = false;
   #truncatedBytes = 0;
   #deletedSegments = 0;
   /** Null: the log has no directory. */
@@ -502,6 +504,7 @@ class LogRecovery {
   #loadProducers(from: Offset, upTo: Offset, segments: readonly ReadableSegment[]): boolean {
     const { expiry, scanner } = this.#options.environment;
     this.#notes.push(...this.#snapshots.load(this.#producers, from, upTo, expiry.earliestMs()));
+    this.#lacksDeletedProducers = from > 0 && this.#producers.endOffset === from;
     const isWhole = replayProducers(this.#producers, segments, scanner, upTo);
     if (!isWhole) this.#notes.push(`${this.#options.dir}: damage hid batches from producer state`);
     return isWhole;
@@ -588,14 +591,26 @@ class LogRecovery {
 
   #settleProducers(logStartOffset: Offset, logEndOffset: Offset): void {
     this.#snapshots.removeAbove(logEndOffset);
-    this.#snapshots.removeUpTo(logStartOffset);
+    const storedFrom = Math.min(logStartOffset, this.#kept()[0]?.baseOffset ?? logStartOffset) as Offset;
+    this.#snapshots.removeUpTo((storedFrom - 1) as Offset);
     const bases = this.#kept().map((segment) => segment.baseOffset);
     this.#snapshots.removeStrays(new Set(bases), bases.at(-1) ?? logStartOffset);
     const scannedToEnd = this.#scannedLogs.length > 0 && this.#producers.endOffset === logEndOffset;
     if (!scannedToEnd) this.#loadProducers(logStartOffset, logEndOffset, this.#kept());
     assert(this.#producers.endOffset === logEndOffset, "producer state of another end");
+    if (this.#lacksDeletedProducers) this.#producers.adopt(this.#producersAt(storedFrom, logStartOffset));
     // None at the end: within the active segment a snapshot vouches for the index, which is not synced.
     this.#snapshots.removeDoubted();
+  }
+
+  /** A client may still repeat a batch that has been read and deleted. */
+  #producersAt(storedFrom: Offset, logStartOffset: Offset): ProducerState {
+    const { expiry, producerExpirationMs, scanner } = this.#options.environment;
+    const producers = new ProducerState(producerExpirationMs);
+    this.#snapshots.load(producers, (storedFrom - 1) as Offset, logStartOffset, expiry.earliestMs());
+    producers.advanceTo(Math.max(producers.endOffset, storedFrom) as Offset);
+    replayProducers(producers, this.#kept(), scanner, logStartOffset);
+    return producers;
   }
 
   #loadEpochs(): EpochHistory {

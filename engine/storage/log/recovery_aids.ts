@@ -118,7 +118,7 @@ export class RecoveryAids {
   *keepProducers(logStartOffset: Offset, isFinal: boolean): Steps {
     const { commit, dir, producers, snapshots } = this.#parts;
     const { endOffset } = producers;
-    if (endOffset <= logStartOffset || this.#isSoonReplayed) return;
+    if ((endOffset <= logStartOffset && producers.size === 0) || this.#isSoonReplayed) return;
     const snapshot = snapshots.freezeFinal(producers);
     yield* isFinal ? snapshots.take(snapshot) : snapshots.checkpoint(snapshot);
     const file = snapshots.writtenFile(endOffset);

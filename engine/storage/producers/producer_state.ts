@@ -448,6 +448,14 @@ export class ProducerState {
     this.#rebuildOpen();
   }
 
+  /** Takes the producers that only an earlier state knows. A transaction that is open there may never get a marker. */
+  adopt(earlier: ProducerState): void {
+    for (const stored of earlier.snapshot(true)) {
+      if (this.has(stored.producerId) || stored.currentTxnFirstOffset !== NO_OFFSET) continue;
+      this.#entries = own(this.#entries).set(stored.producerId, ProducerEntry.fromSnapshot(stored));
+    }
+  }
+
   #isExpired(currentTxnFirstOffset: Offset, timestamp: TimestampMs, nowMs: TimestampMs): boolean {
     return currentTxnFirstOffset === NO_OFFSET && nowMs - timestamp >= this.#expirationMs();
   }

@@ -181,7 +181,7 @@ export class Producer {
       this.#id ??
       (await operation.callAny(async (client) => {
         const response = await client.call(INIT_PRODUCER_ID, { transactionalId: null, transactionTimeoutMs: 60_000 });
-        refuseError(response.errorCode, "a producer id");
+        refuseError(response.errorCode, "a producer id, which needs Write on a topic");
         return response.producerId;
       }));
     return { producerId: (this.#id ??= producerId), producerEpoch: 0, sequence: 0, isTransactional: false };

@@ -8,14 +8,14 @@ import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError, UsageError } from "../../core/model/errors.ts";
 import { readClientFile } from "./client_file.ts";
 import type { Flag, Flags } from "./command.ts";
-import type * as Directories from "./directory_server.ts";
+import type * as Targets from "./connect_target.ts";
 import { warningLine } from "./error_line.ts";
 import { securedSettings } from "./secure_folder.ts";
 import { ProcessTerminal } from "./terminal.ts";
 
 const DEFAULT_SERVER = "127.0.0.1:9092";
-/** A path with a separator, unless a scheme or a port comes before that. */
-const DIRECTORY = /^(?:\.\.?$|[^:]*[\\/]|[A-Za-z]:[\\/])/;
+/** What the library takes: its URL, or a path with a separator and no other scheme or port before that. */
+const TARGET = /^(?:kafka(?:\+tls)?:\/\/|\.\.?$|[^:]*[\\/]|[A-Za-z]:[\\/])/;
 
 /** What every command that speaks to a broker takes. */
 export const CONNECTION_FLAGS: Record<string, Flag> = {
@@ -58,10 +58,10 @@ export async function withConnection<Result>(
   work: (connection: Connection) => Promise<Result>,
 ): Promise<Result> {
   const named = flags.text("bootstrap-server");
-  if (named === undefined || !DIRECTORY.test(named)) return work(connectionOf(flags));
-  if (flags.has("command-config")) throw new UsageError("--command-config is for a broker: a directory has no login");
-  const { withDirectory } = require("./directory_server.ts") as typeof Directories;
-  return withDirectory(named, ({ dialer, servers }) => work({ servers, security: { dialer } }));
+  if (named === undefined || !TARGET.test(named)) return work(connectionOf(flags));
+  if (flags.has("command-config")) throw new UsageError("--command-config goes with HOST:PORT, not with a path or URL");
+  const { withTarget } = require("./connect_target.ts") as typeof Targets;
+  return withTarget(named, ({ dialer, login, servers }) => work({ servers, security: { dialer, ...(login && { login }) } }));
 }
 
 function connect({ security, servers }: Connection): Promise<Cluster> {

@@ -242,6 +242,21 @@ export function describeConnection(name: string, start: () => Place | Promise<Pl
       expect(await valuesOf(topic.read())).toEqual([0, null, 4, 5]);
     });
 
+    test("an atomic write has more conditions than one request takes", async () => {
+      const [topic, keys] = [await newTopic(), range(10_500).map(String)];
+      const commit = (suffix: string) => {
+        const write = db.atomic();
+        for (const key of keys) {
+          write.append(topic, { key: key + suffix, value: 1 }, { ifLastOffset: null });
+          write.check(topic, key + (suffix === "" ? "x" : ""), { ifLastOffset: null });
+        }
+        return write.commit();
+      };
+      expect(await commit("")).toHaveLength(keys.length);
+      expect(await codeOf(commit("y"))).toBe("CONFLICT");
+      expect(await topic.get("0y")).toBeNull();
+    }, 120_000);
+
     test("two writes that check each other's key do not both commit", async () => {
       const [left, right] = [await newTopic(), await newTopic()];
       await using other = await another();

@@ -22,6 +22,15 @@ test("a command is served by the owner, and is the owner if there is none", asyn
   expect(db.listTopics()).toEqual(["notes"]);
 });
 
+test("a topic that a command creates there keeps its records under any broker", async () => {
+  await using place = newDirectory();
+  await using _ = await connect(place.target);
+  const topics = (...words: string[]) => printed(["topics", "-b", place.target, ...words]);
+  await topics("--create", "--topic", "kept");
+  await topics("--create", "--topic", "short", "--config", "retention.ms=5000");
+  expect((await topics("--describe")).match(/retention.ms=-?\d+/g)).toEqual(["retention.ms=-1", "retention.ms=5000"]);
+});
+
 test("a misspelt path creates no directory", async () => {
   await using place = newDirectory();
   const { code, error } = await millrace(["topics", "--list", "-b", place.target]);
@@ -54,7 +63,7 @@ test("consume --key reads a key through the index, and follows it", async () => 
 test("consume --key finds a key in any partition, and goes with no group", async () => {
   await using place = await nodes(1);
   await place.kit.createTopics({ users: { partitions: 3, records: [{ key: "ada", value: "1", partition: 2 }] } });
-  const consume = ["consume", "-b", place.kit.bootstrapServers, "-t", "users", "--key", "ada", "--from-beginning"];
+  const consume = ["consume", "-b", place.target, "-t", "users", "--key", "ada", "--from-beginning"];
   expect(JSON.parse(await printed([...consume, "-e", "--json"]))).toMatchObject({
     partition: 2,
     key: "ada",

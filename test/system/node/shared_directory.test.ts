@@ -1,6 +1,6 @@
 /** Several processes on one directory, through `connect`. */
 import { afterAll, expect, test } from "bun:test";
-import { rmSync, statSync } from "node:fs";
+import { chownSync, existsSync, renameSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { UnknownOutcomeError, connect, openDatabase } from "../../../engine/embed/index.ts";
 import { expectNoLossAsOwnersChange } from "../../support/connection/changing_owners.ts";
@@ -35,6 +35,38 @@ test("only the directory's user can open the socket, and the owner replaces a re
   const { code, stderr } = await run([...WRITER, place.target, "late"], { input: "\n" });
   expect([code, stderr]).toEqual([0, ""]);
   expect(await owner.listTopics()).toEqual(["events", "totals"]);
+}, 180_000);
+
+test("removing the lock file and the socket makes no second owner", async () => {
+  await using place = newDirectory();
+  await using owner = await startOwner(place.target);
+  owner.kill("SIGSTOP");
+  for (const name of [".lock", "millrace.socket"]) rmSync(join(place.target, name));
+  await expect(connect(place.target, { timeout: 50 })).rejects.toMatchObject({ code: "LOCKED" });
+  owner.kill("SIGKILL");
+}, 180_000);
+
+test("a takeover does not create a directory that has been moved", async () => {
+  await using place = newDirectory();
+  await using owner = await startOwner(place.target);
+  await using db = await connect(place.target, { timeout: 1_000 });
+  renameSync(place.target, `${place.target}-moved`);
+  owner.kill("SIGKILL");
+  await owner.exited;
+  await expect(db.topic("stock")).rejects.toThrow("has been moved, removed or replaced");
+  expect(existsSync(place.target)).toBe(false);
+}, 180_000);
+
+test("root does not become the owner of another user's directory", async () => {
+  await using place = newDirectory();
+  await (await connect(place.target)).close();
+  const isRoot = process.geteuid!() === 0;
+  if (isRoot) chownSync(join(place.target, "meta.properties"), 1_234, 1_234);
+  const outcome = await connect(place.target).then(
+    (db) => db.close(),
+    ({ code }) => code,
+  );
+  expect(outcome).toBe(isRoot ? "FOREIGN" : undefined);
 }, 180_000);
 
 test("a suspended owner makes a write's outcome unknown, and the write happens once at most", async () => {

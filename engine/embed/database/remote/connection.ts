@@ -20,8 +20,10 @@ import { SharedDirectory } from "./shared_directory.ts";
 
 const OPTIONS = { timeout: null, compression: null, properties: null, logger: null, signal: null };
 const TIMEOUT_MS = 60_000;
-/** What other Kafka clients take. It must not become a local directory. */
-const ADDRESSES = /^[\w.[\]:-]+:\d+(?:,|$)/;
+/** A mistyped URL, or the addresses that other Kafka clients take. They must not become a local directory. */
+const ADDRESS = /kafka(?:\+tls)?:|^[^/\\]*:\d+(?:[,?/"'\s]|$)/i;
+/** It does not quote the target, which may have a password. */
+const NO_PATH = "this looks like a server: write kafka://HOST:PORT, without quotes or spaces. A path can begin with ./";
 
 export async function open(target: string, options: ConnectOptions): Promise<Connection> {
   requireKnown(options, OPTIONS);
@@ -35,8 +37,7 @@ export async function open(target: string, options: ConnectOptions): Promise<Con
   if (!isUrl && properties !== undefined) {
     throw new UsageError("properties are for a URL: every process that shares a directory has the same settings");
   }
-  if (ADDRESSES.test(target))
-    throw new UsageError(`write kafka://${target} for a server, or ./${target} for a directory`);
+  if (!isUrl && ADDRESS.test(target) && !/^\.?\//.test(target)) throw new UsageError(NO_PATH);
   const opening = keepingAlive(
     isUrl
       ? openServer(target, configTexts(properties ?? {}), machine, settings)

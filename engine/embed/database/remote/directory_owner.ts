@@ -7,6 +7,7 @@ import { systemPlatform } from "../../../io/runtime/system_platform.ts";
 import type { Node } from "../../../node/node.ts";
 import { startNode } from "../../../node/start_node.ts";
 import { LOCK_FILE } from "../../../storage/log/directory_names.ts";
+import { keepingRecords } from "../../default_retention.ts";
 import { configOf } from "../../machine.ts";
 import { openDatabaseStore, retainEngine } from "../database.ts";
 
@@ -30,6 +31,7 @@ export class DirectoryOwner {
     const store = await openDatabaseStore({ dir }, machine);
     const engine = await retainEngine(store, machine);
     engine.reclaimer.start("all");
+    store.completeTopic = keepingRecords;
     const platform = systemPlatform();
     const owner = new DirectoryOwner(engine);
     try {

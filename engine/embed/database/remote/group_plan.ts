@@ -1,6 +1,7 @@
 /** Turns a group of writes into what each partition and position gets. */
 import { UsageError } from "../../../core/model/errors.ts";
 import type { RecordInput } from "../../../core/model/records.ts";
+import { WRITE_ITEMS_MAX } from "../../../core/wire/api/1005_database_write.ts";
 import { ConflictError } from "../../../database/conflict_error.ts";
 import { requireLastOffset, suspectsOf } from "../../../database/key_lookup.ts";
 import type { KeyHolder } from "../../../database/key_lookup.ts";
@@ -17,6 +18,9 @@ import type { RemoteTarget } from "./remote_target.ts";
 import { recordBytesOf } from "./write_group.ts";
 import { Conflicts } from "./write_queue.ts";
 import type { Conflict } from "./write_queue.ts";
+
+/** For one request. */
+export const CHECKS_MAX = WRITE_ITEMS_MAX / 2;
 
 /** A condition on one partition. */
 export interface Check {
@@ -55,7 +59,8 @@ export class Part {
 
   add(input: RecordInput): void {
     const bytes = recordBytesOf(input);
-    if (bytes > this.#freeBytes) {
+    // The conditions on a batch's keys go into its request.
+    if (bytes > this.#freeBytes || (this.checks.length > CHECKS_MAX && this.inputs.at(-1)!.length === CHECKS_MAX)) {
       this.inputs.push([]);
       this.#freeBytes = this.target.topic.recordBytesMax;
     }

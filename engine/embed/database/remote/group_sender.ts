@@ -7,7 +7,7 @@ import type { RecordAddress } from "../../../database/records.ts";
 import { totalBytes } from "../../../storage/segment/pieces.ts";
 import { isTooLarge } from "../../../tools/client/batch_sender.ts";
 import type { Operation } from "../../../tools/client/operations.ts";
-import { Producer, Refused } from "../../../tools/client/producer.ts";
+import { Producer, Refused, produceBatch } from "../../../tools/client/producer.ts";
 import { sharedRoute } from "../../../tools/client/routes.ts";
 import type { PlannedWrite } from "../backend.ts";
 import { writeConditionally } from "./conditional_write.ts";
@@ -17,7 +17,7 @@ import type { Link } from "./link.ts";
 import { commitMoves } from "./positions.ts";
 import type { Positions } from "./positions.ts";
 import type { RemoteTarget } from "./remote_target.ts";
-import { isAborted } from "./transactional_producer.ts";
+import { isAborted, isFenced } from "./transactional_producer.ts";
 import { CONDITIONS, Transactions, isLocked } from "./transactions.ts";
 
 /** Later responses on the connection wait as long. */
@@ -26,7 +26,7 @@ const KEY_WAIT_MS = 50;
 const JOINT_BYTES_MAX = 4 << 20;
 /** Transactions that have aborted each other start again at different times. */
 const RESTART_SPREAD_MS = 10;
-/** The spread doubles until one of them has time for a whole transaction. */
+/** If they fence each other, the spread doubles until one of them has time for a whole transaction. */
 const RESTART_SPREAD_MS_MAX = 2_000;
 
 /**
@@ -59,7 +59,7 @@ export class GroupSender {
           return plan.finish();
         } catch (error) {
           await this.#prepareRetry(operation, plan, error, spreadMs);
-          spreadMs = Math.min(RESTART_SPREAD_MS_MAX, 2 * spreadMs);
+          if (isFenced(error)) spreadMs = Math.min(RESTART_SPREAD_MS_MAX, 2 * spreadMs);
           if (isLocked(error)) probe("a transaction meets a locked key");
           waitsForKeys ||= isLocked(error);
         }
@@ -70,7 +70,12 @@ export class GroupSender {
     const { moves, parts } = plan;
     const [{ cluster }, only] = [this.#link, parts.length === 1 && moves.length === 0 ? parts[0]! : null];
     if (only?.batches.length === 1 && only.checks.length === 0) {
-      return only.noteConsecutive(await this.#producer.produce(operation, only.route, only.batches[0]!)); // A
+      // Produce cannot tell a broker that has forgotten the producer that the batch is a repeated one.
+      const send = async (client: Client, isRetry: boolean): Promise<number> =>
+        isRetry && client.versionOf(databaseWriteRequest) >= 0
+          ? (await writeConditionally(client, parts, [], { isRetry, maxWaitMs: 0 }))[0]!
+          : produceBatch(client, only.route, only.batches[0]!);
+      return only.noteConsecutive(await this.#producer.deliver(operation, only.route, parts, send)); // A
     }
     if (parts.length === 0 && moves.every(({ guard }) => guard === null)) {
       const route = this.#positions.routeOf(moves[0]!.position.name);

@@ -10,9 +10,11 @@ import type { Machine } from "../../../database/machine.ts";
 import { closedError } from "../../../database/open_partition.ts";
 import type { RecordAddress } from "../../../database/records.ts";
 import { Lifetime } from "../../../io/async/lifetime.ts";
+import { within } from "../../../io/async/wait.ts";
+import { TIMER_MS_MAX } from "../../../io/clock.ts";
 import { scans } from "../../../io/scans.ts";
 import type { Dialer } from "../../../io/tcp_stream.ts";
-import { Operations } from "../../../tools/client/operations.ts";
+import { Operations, TimedOut } from "../../../tools/client/operations.ts";
 import type { DatabaseBackup, DatabaseBackupOptions } from "../api.ts";
 import type { Backend, PlannedWrite, TopicWish } from "../backend.ts";
 import type * as Backup from "../backup.ts";
@@ -63,9 +65,13 @@ export class RemoteBackend implements Backend {
     // Only the operations that are under way keep the process alive.
     const connect: Dialer["connect"] = (...to) => dialer.connect(...to).then((stream) => (stream.unref?.(), stream));
     const options = { dialer: { connect }, lifetime, answerMsMax: SILENCE_MS_MAX, asksOwnApis: true };
-    const cluster = await Cluster.connect(servers, settings.clientId, machine.clock, {
+    const connecting = Cluster.connectSoon(servers, settings.clientId, machine.clock, {
       ...options,
       ...(login && { login }),
+    });
+    const cluster = await within(machine.clock, Math.min(settings.timeoutMs, TIMER_MS_MAX), connecting, () => {
+      lifetime.stop();
+      throw new TimedOut(settings.timeoutMs, null);
     });
     return new RemoteBackend(machine, server, settings, { cluster, lifetime });
   }

@@ -2,8 +2,10 @@ import { DataDirectoryError } from "../../../core/model/errors.ts";
 import type { Machine } from "../../../database/machine.ts";
 import { ignore, sleep } from "../../../io/async/wait.ts";
 import { OWNER_ADDRESS, connectToOwner } from "../../../io/runtime/directory_socket.ts";
-import { realPathOf } from "../../../io/system/local_paths.ts";
+import { systemDisk } from "../../../io/system/disk_system.ts";
+import { isOfOtherUser, realPathOf } from "../../../io/system/local_paths.ts";
 import type { Dialer, TcpEvents, TcpStream } from "../../../io/tcp_stream.ts";
+import { META_PROPERTIES_FILE, parseMetaProperties } from "../../../storage/directory/meta_properties.ts";
 import { SOCKET_FILE } from "../../../storage/log/directory_names.ts";
 import type * as Owners from "./directory_owner.ts";
 import type { Server } from "./remote_backend.ts";
@@ -25,6 +27,8 @@ export class SharedDirectory implements Dialer {
   #owner: Owners.DirectoryOwner | null = null;
   #claiming: Promise<void> | null = null;
   #isReleased = false;
+  /** Of the database that it has reached first. */
+  #clusterId: string | null = null;
 
   constructor(dir: string, machine: Machine) {
     this.dir = realPathOf(dir);
@@ -51,10 +55,21 @@ export class SharedDirectory implements Dialer {
   }
 
   async connect(_host: string, _port: number, events: TcpEvents): Promise<TcpStream> {
-    return connectToOwner(this.#socket, events).catch(async () => {
+    if (this.#clusterId !== null && this.#clusterId !== this.#storedClusterId()) {
+      throw new DataDirectoryError("FOREIGN", `${this.dir} has been moved, removed or replaced: connect again`);
+    }
+    const stream = await connectToOwner(this.#socket, events).catch(async () => {
       await (this.#claiming ??= this.#claim().finally(() => (this.#claiming = null)));
       return connectToOwner(this.#socket, events);
     });
+    this.#clusterId ??= this.#storedClusterId();
+    return stream;
+  }
+
+  #storedClusterId(): string | null {
+    const bytes = systemDisk({ readOnly: true }).readAll(`${this.dir}/${META_PROPERTIES_FILE}`);
+    const meta = bytes && parseMetaProperties(bytes);
+    return meta?.ok ? meta.value.clusterId : null;
   }
 
   async release(): Promise<void> {
@@ -67,6 +82,10 @@ export class SharedDirectory implements Dialer {
   async #claim(): Promise<void> {
     if (CLAIMED.has(this.dir) || this.#isReleased) {
       throw new DataDirectoryError("LOCKED", `${this.dir} is held by another connection of this process`);
+    }
+    if (isOfOtherUser(`${this.dir}/${META_PROPERTIES_FILE}`)) {
+      const advice = "run this as that user, who could not use the files that another has created";
+      throw new DataDirectoryError("FOREIGN", `${this.dir} belongs to another user: ${advice}`);
     }
     CLAIMED.add(this.dir);
     try {

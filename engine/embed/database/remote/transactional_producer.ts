@@ -11,6 +11,7 @@ import { addOffsetsToTxnRequest, addOffsetsToTxnResponse } from "../../../core/w
 import { endTxnRequest, endTxnResponse } from "../../../core/wire/api/26_end_txn.ts";
 import { txnOffsetCommitRequest, txnOffsetCommitResponse } from "../../../core/wire/api/28_txn_offset_commit.ts";
 import { ignore } from "../../../io/async/wait.ts";
+import { FinalError } from "../../../tools/client/operations.ts";
 import type { Operation } from "../../../tools/client/operations.ts";
 import { INIT_PRODUCER_ID, OUT_OF_SEQUENCE, produceBatch, stampAll } from "../../../tools/client/producer.ts";
 import { CoordinatorRoute } from "../../../tools/client/routes.ts";
@@ -19,11 +20,13 @@ import type { Link } from "./link.ts";
 import { requireCommitted, topicsOf } from "./positions.ts";
 import type { Move } from "./positions.ts";
 
-/** A producer that dies in a transaction holds readers back for this long, and until the broker's next check. */
-const TIMEOUT_MS = 10_000;
+/** A producer that dies in a transaction holds readers back for this long. */
+const TIMEOUT_MS = 5_000;
 const TIMEOUT_MS_PER_BYTE = 1 / 1_000;
 /** Kafka's default for transaction.max.timeout.ms. */
 const TIMEOUT_MS_MAX = 900_000;
+/** After a transaction has timed out, as under a quota. */
+const TIMEOUT_GROWTH = 4;
 const LANE = "transactions";
 
 /** With KIP-890 each transaction has its own epoch, and a batch adds its partition. */
@@ -41,6 +44,10 @@ const ABORTED: readonly number[] = [
 
 /** The coordinator has not looked at the request. */
 const NOT_TAKEN: readonly number[] = [ErrorCode.CONCURRENT_TRANSACTIONS, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS];
+
+const TOO_SLOW = "the write takes longer than a transaction may: split it, or raise the producer's quota";
+/** For the next attempt of an operation, whichever producer makes it. */
+const LONGER_TIMEOUTS = new WeakMap<Operation, number>();
 
 interface Identity {
   readonly producerId: number;
@@ -61,7 +68,7 @@ export function isAborted(error: unknown): error is KafkaError {
   return error instanceof KafkaError && ABORTED.includes(error.errorCode);
 }
 
-function isFenced(error: unknown): boolean {
+export function isFenced(error: unknown): boolean {
   return error instanceof KafkaError && error.errorCode === ErrorCode.PRODUCER_FENCED;
 }
 
@@ -80,11 +87,11 @@ export class TransactionalProducer {
 
   /** The other members are for `work`, which must leave nothing running. */
   async run(operation: Operation, scope: Scope, work: () => Promise<void>): Promise<void> {
-    const timeoutMs = Math.min(
-      TIMEOUT_MS_MAX,
-      TIMEOUT_MS * (1 + Math.floor((scope.byteCount * TIMEOUT_MS_PER_BYTE) / TIMEOUT_MS)),
-    );
+    const { clock } = this.#link.machine;
+    const steps = 1 + Math.floor((scope.byteCount * TIMEOUT_MS_PER_BYTE) / TIMEOUT_MS);
+    const timeoutMs = Math.min(TIMEOUT_MS_MAX, Math.max(steps * TIMEOUT_MS, LONGER_TIMEOUTS.get(operation) ?? 0));
     if (this.#identity?.timeoutMs !== timeoutMs) await this.#initialize(operation, timeoutMs);
+    const startMs = clock.monotonicMs();
     try {
       if (!this.bumpsEpoch) await this.#add(operation, scope);
       await work();
@@ -94,7 +101,10 @@ export class TransactionalProducer {
       // A new epoch aborts the transaction, and refuses its requests that are still on their way.
       // Whoever has fenced this producer has done both, and would be fenced in turn.
       const isOver = error instanceof UnknownOutcomeError || isFenced(error);
+      const isLate = isAborted(error) && clock.monotonicMs() - startMs >= timeoutMs;
       if (!isOver) await this.#initialize(operation, timeoutMs).catch(ignore);
+      if (isLate && timeoutMs === TIMEOUT_MS_MAX) throw new FinalError(ErrorCode.REQUEST_TIMED_OUT, TOO_SLOW, error);
+      if (isLate) LONGER_TIMEOUTS.set(operation, TIMEOUT_GROWTH * timeoutMs);
       throw error;
     }
   }

@@ -8,6 +8,7 @@ import { totalBytes } from "../../../storage/segment/pieces.ts";
 import type { Operation, Route } from "../../../tools/client/operations.ts";
 import { WRITE_LANE } from "../../../tools/client/producer.ts";
 import { conflictOf, writeConditionally } from "./conditional_write.ts";
+import { CHECKS_MAX } from "./group_plan.ts";
 import type { Check, GroupPlan, GuardedMove, Part } from "./group_plan.ts";
 import { Unsupported, requireServed } from "./link.ts";
 import type { Link } from "./link.ts";
@@ -123,8 +124,10 @@ class Steps {
   }
 
   async verify(part: Part, checks: readonly Check[]): Promise<void> {
-    if (checks.length === 0) return;
-    await this.#request(part.route, WRITE_LANE, (client) => this.#writeConditionally(client, part, [], checks));
+    for (let at = 0; at < checks.length; at += CHECKS_MAX) {
+      const some = checks.slice(at, at + CHECKS_MAX);
+      await this.#request(part.route, WRITE_LANE, (client) => this.#writeConditionally(client, part, [], some));
+    }
   }
 
   #writeConditionally(client: Client, { route, target }: Part, batches: Uint8Array[], checks: readonly Check[]) {
@@ -151,7 +154,11 @@ function checksByBatch({ checks, inputs }: Part): Check[][] {
   for (const [at, batch] of checks.length === 0 ? [] : inputs.entries()) {
     for (const { key } of batch) if (key != null) firsts.getOrInsert(binaryOf(key), at);
   }
-  for (const check of checks)
+  const seen = new Set<string>();
+  for (const check of checks) {
+    // Repeated conditions must not overfill a request.
+    if (seen.size === seen.add(`${check.expected}${check.key === null ? "" : ` ${check.key.binary}`}`).size) continue;
     lists[check.key === null ? 0 : (firsts.get(check.key.binary) ?? inputs.length)]!.push(check);
+  }
   return lists;
 }

@@ -71,6 +71,8 @@ const OFFSETS_ADD_SINCE_VERSION = 5;
 const OFFSETS_ABORTABLE_SINCE_VERSION = 4;
 /** Transactions aborted at once: a few milliseconds of work. */
 const ABORTED_AT_ONCE = 50;
+const ABORT_INTERVAL = "transaction.abort.timed.out.transaction.cleanup.interval.ms";
+const CHECK_GAP_MS_MIN = 1_000;
 /** All shards together can abort so many each in one tick. */
 const ABORTED_WITHOUT_TURN_MAX = 8;
 /** Ids between two looks at the clock. */
@@ -97,6 +99,7 @@ export class TransactionCoordinator {
   readonly #coordinator: Coordinator<TransactionShard>;
   readonly #cancels: Cancel[] = [];
   readonly #aborting = new Set<TransactionShard>();
+  readonly #awaitsTimeout = new WeakSet<TransactionShard>();
 
   constructor(options: TransactionCoordinatorOptions) {
     this.#options = options;
@@ -134,7 +137,7 @@ export class TransactionCoordinator {
     this.#coordinator.start();
     const { clock, store, store: { config } } = this.#options;
     if (store.peers !== null) this.#cancels.push(this.lateRequests.followLeadership(store, clock));
-    const abortMs = config.number("transaction.abort.timed.out.transaction.cleanup.interval.ms");
+    const abortMs = config.number(ABORT_INTERVAL);
     const forgetMs = config.number("transaction.remove.expired.transaction.cleanup.interval.ms");
     // Each shard by itself: one whose partition cannot commit holds up no other.
     const forShards = (work: (state: TransactionShard) => Promise<void>) => () => {
@@ -386,9 +389,24 @@ export class TransactionCoordinator {
         const few = due.slice(at, at + ABORTED_AT_ONCE);
         await Promise.all(few.map((transaction) => this.#abort(transaction)));
       }
+      this.#meetNextTimeout(state);
     } finally {
       this.#aborting.delete(state);
     }
+  }
+
+  /** Readers wait for a dead producer's transaction, so one that times out before the next check gets its own. */
+  #meetNextTimeout(state: TransactionShard): void {
+    const { clock, store } = this.#options;
+    const [nowMs, checkMs] = [clock.wallMs(), store.config.number(ABORT_INTERVAL)];
+    const waits = state.ongoing.values().map(({ startedMs, timeoutMs }) => startedMs + timeoutMs + 1 - nowMs);
+    const waitMs = waits.reduce((least, ms) => Math.min(least, ms > 0 ? Math.max(ms, CHECK_GAP_MS_MIN) : least), checkMs);
+    if (waitMs === checkMs || this.#awaitsTimeout.has(state)) return;
+    this.#awaitsTimeout.add(state);
+    clock.after(waitMs, () => {
+      this.#awaitsTimeout.delete(state);
+      if ([...this.#coordinator.loadedShards()].some((shard) => shard.state === state)) void this.#abortTimedOut(state);
+    });
   }
 
   async #abort(timedOut: Transaction): Promise<void> {

@@ -40,8 +40,11 @@ test.each([
   ["kafka://127.0.0.1:1?acks=1", "acks: connect takes the properties"],
   ["kafka://127.0.0.1:1?ssl.ca.location=x", "begin the URL with kafka+tls://"],
   ["postgres://127.0.0.1:1/shop", "kafka://"],
-  ["127.0.0.1:9092", "kafka://127.0.0.1:9092"],
-  ["localhost:9092,localhost:9093", "kafka://localhost:9092,localhost:9093"],
+  ["127.0.0.1:1", "this looks like a server"],
+  ["localhost:1,localhost:2", "this looks like a server"],
+  [" kafka://127.0.0.1:1", "this looks like a server"],
+  ['"kafka://127.0.0.1:1"', "this looks like a server"],
+  ["user:secret@127.0.0.1:1", "this looks like a server"],
   [undefined, 'connect("./data")'],
 ])("%s is refused", async (target, advice) => {
   await expect(connect(target!)).rejects.toMatchObject({ code: "USAGE", message: expect.stringContaining(advice) });
@@ -51,6 +54,16 @@ test("a port on which nothing listens is named", async () => {
   const address = `127.0.0.1:${freePort()}`;
   await expect(connect(`kafka://${address}`)).rejects.toThrow(address);
 });
+
+test("a silent server holds up neither the next one nor the timeout", async () => {
+  await using place = await nodes(1);
+  using silent = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
+  const url = `kafka://127.0.0.1:${silent.port}`;
+  await expect(connect(url, { timeout: 100 })).rejects.toThrow("no progress for 100 ms");
+  // The silent connection would be given up only after ten seconds.
+  await using db = await connect(`${url},${place.kit.bootstrapServers}`, { timeout: 9_000 });
+  expect(await db.listTopics()).toEqual([]);
+}, 60_000);
 
 test("a lost response, a refusal and a new leader double no write", async () => {
   await using place = await nodes(3);

@@ -60,6 +60,19 @@ describe("time", () => {
     expect(world.logger.lines.join()).toContain("open for too long");
   });
 
+  test("a transaction that times out between two checks does not wait for the second", async () => {
+    const world = await openWorld({ disk: simulatedDisk() });
+    const producer = await producerIn(world, "slow");
+    world.clock.advance(3_000);
+    await producer.send(0, "a");
+    for (let ms = 0; ms <= TIMEOUT_MS; ms += 1_000) {
+      expect(await statesIn(world)).toEqual({ slow: "Ongoing" });
+      world.clock.advance(1_000);
+      await settle();
+    }
+    expect(await statesIn(world)).toEqual({ slow: "CompleteAbort" });
+  });
+
   test("what is due at once, after a long stop, is aborted a few at a time", async () => {
     const world = await openWorld({ disk: simulatedDisk() });
     for (let index = 0; index < 210; index++) {
