@@ -5,7 +5,7 @@ import type { Heartbeat } from "../controller/broker_sessions.ts";
 import { clusterTimeOf } from "../controller/clock_reports.ts";
 import type { HeartbeatResponse } from "../controller/controller.ts";
 import type { BrokerRegistration } from "../controller/registration.ts";
-import { within } from "../../io/async/wait.ts";
+import { Lifetime } from "../../io/async/lifetime.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { FeatureRange, MetadataImage } from "../metadata/image.ts";
@@ -103,11 +103,12 @@ export class RemoteController {
   readonly #requests: ControllerChannel;
   #registeringSince: MonotonicMs | null = null;
   #brokerEpoch = -1;
-  #isStopped = false;
+  readonly #lifetime: Lifetime;
   #isHeartbeatFailing = false;
 
   constructor(options: RemoteControllerOptions) {
     this.#options = options;
+    this.#lifetime = new Lifetime(options.clock);
     const { settings } = options;
     const channel = (responseMsMax: number, triesLastLeader = false): ControllerChannel =>
       new ControllerChannel({ ...options, responseMsMax, triesLastLeader });
@@ -135,13 +136,13 @@ export class RemoteController {
   }
 
   stop(): void {
-    this.#isStopped = true;
+    this.#lifetime.stop();
     for (const channel of [this.#life, this.#partitions, this.#requests]) channel.stop();
   }
 
   async registerBroker(registration: BrokerRegistration): Promise<number> {
     const { clock, logger, settings } = this.#options;
-    if (this.#isStopped) throw new KafkaError(ErrorCode.BROKER_NOT_AVAILABLE, "this broker is stopping");
+    if (this.#lifetime.isStopped) throw new KafkaError(ErrorCode.BROKER_NOT_AVAILABLE, "this broker is stopping");
     const nowMs = clock.monotonicMs();
     const isFirst = this.#registeringSince === null;
     this.#registeringSince ??= nowMs;
@@ -169,7 +170,7 @@ export class RemoteController {
     const text = explainRegistration(errorCode, registration, reason);
     if (isFirst && errorCode === ErrorCode.DUPLICATE_BROKER_REGISTRATION) {
       logger.info("waiting for the session of the last broker with this node.id to end");
-    } else if (isFirst && !this.#isStopped)
+    } else if (isFirst && !this.#lifetime.isStopped)
       logger.warn(`${text}; retrying for ${settings.registrationMsMax / 1_000} s`);
     // After the timeout, use an error code that the member does not retry.
     throw new KafkaError(isLate ? ErrorCode.INVALID_REGISTRATION : (errorCode as ErrorCode), text);
@@ -185,7 +186,7 @@ export class RemoteController {
     } catch (error) {
       if (!(error instanceof KafkaError)) throw error;
       const fields = { reason: error.message };
-      if (!this.#isHeartbeatFailing && !this.#isStopped) {
+      if (!this.#isHeartbeatFailing && !this.#lifetime.isStopped) {
         const text = "heartbeats do not reach the controller: other brokers may take over";
         this.#options.logger.warn(text, fields);
       }
@@ -345,8 +346,7 @@ export class RemoteController {
 
   /** Resolves when the local image satisfies `isWanted`, or after FOLLOW_MS_MAX. */
   async #soon(isWanted: (image: MetadataImage) => boolean): Promise<void> {
-    const { clock, until } = this.#options;
-    await within(clock, FOLLOW_MS_MAX, until(isWanted));
+    await this.#lifetime.within(FOLLOW_MS_MAX, this.#options.until(isWanted));
   }
 
   /** Sends a request on this broker's own behalf. */

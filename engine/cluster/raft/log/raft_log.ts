@@ -12,6 +12,7 @@ import type { LogEnvironment } from "../../../storage/segment/log_environment.ts
 import { LogCursor } from "../../../storage/read/log_cursor.ts";
 import { localSource } from "../../../storage/read/log_source.ts";
 import { removeSegments, truncateFiles } from "../../../storage/log/truncate_files.ts";
+import { allOf } from "../../../io/async/wait.ts";
 import { listLogFiles } from "../snapshots/find_snapshot.ts";
 import { hasUnusedSeed, relate } from "../history/history.ts";
 import type { History } from "../history/history.ts";
@@ -103,6 +104,7 @@ export class RaftLog {
   readonly #state: ReplicatedState;
   #log: Log;
   #keeper: SnapshotKeeper;
+  #storing: Promise<void> = Promise.resolve();
   #cancelWatch: Cancel;
   #uncommitted: Uncommitted[] = [];
   #endOffset: Offset;
@@ -329,7 +331,7 @@ export class RaftLog {
   protected storeFile(name: string, bytes: Uint8Array): boolean {
     if (this.#endOffset === 0 || this.#fault !== null) return false;
     const stored = this.#options.environment.disk.replaceFileLater(`${this.#dir}/${name}`, bytes);
-    stored.catch((error: unknown) => this.#failed(error));
+    this.#storing = allOf([this.#storing, stored]).catch((error: unknown) => this.#failed(error));
     return true;
   }
 
@@ -416,6 +418,7 @@ export class RaftLog {
     const { environment, onFault } = this.#options;
     let isFlushed = false;
     try {
+      await this.#storing;
       if (this.#fault === null) await this.#keeper.close();
       // A failed truncation leaves it closed.
       if (this.#log.isOpen) isFlushed = await this.#log.close().then(() => true);
@@ -445,8 +448,8 @@ export class RaftLog {
     const { environment, onFault, settings } = this.#options;
     const flushMode = onFault === undefined ? "os" : "commit"; // O3
     const files = { environment, dir: this.#dir, partition: this.#state.partition, settings };
-    // An observer's commit mark vouches for no fsync. It needs no records that are in its state already.
-    const fsyncedOffsetMax = this.#options.replica === undefined ? this.appliedOffset : Infinity;
+    // Neither an observer's commit mark nor its snapshot vouches for an fsync of its log.
+    const fsyncedOffsetMax = this.#options.replica === undefined ? 0 : Infinity;
     return openMetadataFiles({ ...files, flushMode, runEnd, fsyncedOffsetMax }, logStartOffset);
   }
 

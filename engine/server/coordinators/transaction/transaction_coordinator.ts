@@ -1,6 +1,7 @@
 import { Coordinator } from "../runtime/coordinator.ts";
 import { TRANSACTION_STATE_TOPIC } from "../runtime/internal_topic.ts";
-import type { Cancel, Clock } from "../../../io/clock.ts";
+import { Lifetime } from "../../../io/async/lifetime.ts";
+import type { Clock } from "../../../io/clock.ts";
 import type { Logger } from "../../../io/logger.ts";
 import { Turn } from "../../../io/async/turn.ts";
 import { ONGOING_ONLY, VerificationGuard } from "../../../storage/segment/verification.ts";
@@ -97,12 +98,13 @@ export class TransactionCoordinator {
   /** Their producers run in this process, so a timeout would only mean that the process was paused. */
   readonly attendedIds = new Set<string>();
   readonly #coordinator: Coordinator<TransactionShard>;
-  readonly #cancels: Cancel[] = [];
+  readonly #lifetime: Lifetime;
   readonly #aborting = new Set<TransactionShard>();
   readonly #awaitsTimeout = new WeakSet<TransactionShard>();
 
   constructor(options: TransactionCoordinatorOptions) {
     this.#options = options;
+    this.#lifetime = new Lifetime(options.clock);
     const { clock, codecs, logger, store } = options;
     const tools: ShardTools = {
       clock,
@@ -136,19 +138,19 @@ export class TransactionCoordinator {
   start(): void {
     this.#coordinator.start();
     const { clock, store, store: { config } } = this.#options;
-    if (store.peers !== null) this.#cancels.push(this.lateRequests.followLeadership(store, clock));
+    if (store.peers !== null) this.#lifetime.onStop(this.lateRequests.followLeadership(store, clock));
     const abortMs = config.number(ABORT_INTERVAL);
     const forgetMs = config.number("transaction.remove.expired.transaction.cleanup.interval.ms");
     // Each shard by itself: one whose partition cannot commit holds up no other.
     const forShards = (work: (state: TransactionShard) => Promise<void>) => () => {
       for (const { state } of this.#coordinator.loadedShards()) void work(state);
     };
-    this.#cancels.push(clock.every(abortMs, forShards((state) => this.#abortTimedOut(state))));
-    this.#cancels.push(clock.every(forgetMs, forShards((state) => this.#forgetExpired(state))));
+    this.#lifetime.onStop(clock.every(abortMs, forShards((state) => this.#abortTimedOut(state))));
+    this.#lifetime.onStop(clock.every(forgetMs, forShards((state) => this.#forgetExpired(state))));
   }
 
   stop(): void {
-    for (const cancel of this.#cancels) cancel();
+    this.#lifetime.stop();
     this.#coordinator.stop();
   }
 
@@ -403,7 +405,7 @@ export class TransactionCoordinator {
     const waitMs = waits.reduce((least, ms) => Math.min(least, ms > 0 ? Math.max(ms, CHECK_GAP_MS_MIN) : least), checkMs);
     if (waitMs === checkMs || this.#awaitsTimeout.has(state)) return;
     this.#awaitsTimeout.add(state);
-    clock.after(waitMs, () => {
+    this.#lifetime.after(waitMs, () => {
       this.#awaitsTimeout.delete(state);
       if ([...this.#coordinator.loadedShards()].some((shard) => shard.state === state)) void this.#abortTimedOut(state);
     });

@@ -225,6 +225,36 @@ describe("followed metadata", () => {
     expect(open(afterPowerCut(restarted)).log.endOffset).toBe(at(3));
   });
 
+  test("writes records again whose fsync has failed, although a snapshot has them", async () => {
+    const disk = simulatedDisk();
+    const { log } = open(disk, false, { ...METADATA_SETTINGS, snapshotBytes: 1 });
+    const records = Buffer.concat([FIRST, batch(2, 1, set("x".repeat(20_000)))]);
+    log.append(FIRST);
+    await log.flush();
+    log.append(records.subarray(FIRST.length));
+    log.commitTo(at(3));
+    while (log.snapshots.length === 0) await Bun.sleep(1);
+    await log.history.close();
+    disk.plan = ({ kind, path }) => (kind === "sync" && path.endsWith(".log") ? "EIO" : "go");
+    await expect(log.flush()).rejects.toThrow("EIO");
+    const restarted = disk.kill();
+    await open(restarted).log.flush();
+    const stored = afterPowerCut(restarted).readAll(`${DATA_DIR}/__cluster_metadata-0/${"0".repeat(20)}.log`)!;
+    expect(records.equals(stored.subarray(0, records.length))).toBe(true);
+  });
+
+  test("is closed only when the note of its leader is stored", async () => {
+    const disk = simulatedDisk();
+    const { log } = open(disk);
+    log.append(FIRST);
+    let isStored = false;
+    const storing = Bun.sleep(20).then(() => void (isStored = true));
+    spyOn(disk, "replaceFileLater").mockReturnValueOnce(storing);
+    log.noteLeader(100, 1, [101]);
+    await log.close();
+    expect(isStored).toBe(true);
+  });
+
   test("keeps its latest voters when a listener asks for them in the middle of a commit", () => {
     const { log } = open(simulatedDisk());
     const voters = { type: ControlType.KRAFT_VOTERS, value: Uint8Array.of(7) };
