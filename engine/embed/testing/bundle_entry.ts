@@ -2,6 +2,22 @@
 import { acrossJestFiles } from "../jest_files.ts";
 import * as kit from "./entry.ts";
 
-export * from "../entry.ts";
+export {
+  AppendAborted,
+  ConflictError,
+  DataDirectoryError,
+  DiskFault,
+  EmbeddedLog,
+  KafkaError,
+  UnknownOutcomeError,
+  UsageError,
+  checkDatabase,
+  connect,
+  openDatabase,
+  openLog,
+  recoverDatabase,
+  restoreDatabase,
+  startBroker,
+} from "../entry.ts";
 
 export const testBroker: typeof kit.testBroker = acrossJestFiles(kit.testBroker);

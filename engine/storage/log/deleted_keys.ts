@@ -73,7 +73,7 @@ export class DeletedKeys {
     if (this.#log.isOpen) await this.#log.disk.removeLater(this.#path);
   }
 
-  /** Called before the batches below `end` leave the disk. A fault only costs the evidence, and holds up no deletion. */
+  /** Called before the batches below `end` leave the disk. A fault costs only the evidence, not the deletion. */
   beforeDeletion(end: number): Soon<void> {
     return andThen(this.#log.disk.statSoon(this.#path), (facts) =>
       facts === null && this.#updating === null ? undefined : this.#noteBelow(end).then(ignore),

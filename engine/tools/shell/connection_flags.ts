@@ -61,7 +61,8 @@ export async function withConnection<Result>(
   if (named === undefined || !TARGET.test(named)) return work(connectionOf(flags));
   if (flags.has("command-config")) throw new UsageError("--command-config goes with HOST:PORT, not with a path or URL");
   const { withTarget } = require("./connect_target.ts") as typeof Targets;
-  return withTarget(named, ({ dialer, login, servers }) => work({ servers, security: { dialer, ...(login && { login }) } }));
+  return withTarget(named, ({ dialer, login, servers }) =>
+    work({ servers, security: { dialer, ...(login && { login }) } }));
 }
 
 function connect({ security, servers }: Connection): Promise<Cluster> {

@@ -402,7 +402,9 @@ export class TransactionCoordinator {
     const { clock, store } = this.#options;
     const [nowMs, checkMs] = [clock.wallMs(), store.config.number(ABORT_INTERVAL)];
     const waits = state.ongoing.values().map(({ startedMs, timeoutMs }) => startedMs + timeoutMs + 1 - nowMs);
-    const waitMs = waits.reduce((least, ms) => Math.min(least, ms > 0 ? Math.max(ms, CHECK_GAP_MS_MIN) : least), checkMs);
+    const waitMs = waits
+      .filter((ms) => ms > 0)
+      .reduce((least, ms) => Math.min(least, Math.max(ms, CHECK_GAP_MS_MIN)), checkMs);
     if (waitMs === checkMs || this.#awaitsTimeout.has(state)) return;
     this.#awaitsTimeout.add(state);
     this.#lifetime.after(waitMs, () => {

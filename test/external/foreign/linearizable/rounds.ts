@@ -6,10 +6,9 @@ import { partitionOfKey } from "../../../../engine/cluster/client/partitioner.ts
 import { metadataRequest, metadataResponse } from "../../../../engine/core/wire/api/03_metadata.ts";
 import type { ConnectionTopic } from "../../../../engine/embed/database/api.ts";
 import { connect } from "../../../../engine/embed/index.ts";
-import { createTopic, reassign } from "../../../simulation/actors/admin.ts";
 import { Chance } from "../../../support/chance.ts";
 import { until } from "../../../support/programs/until.ts";
-import { callerOf } from "../namespaces/clients.ts";
+import { callerOf, createTopic, reassign } from "../namespaces/clients.ts";
 import { machinesOf, printLogs, supervised, tell } from "../namespaces/cluster.ts";
 import { FAULTS } from "../namespaces/faults.ts";
 import { Inspector } from "../namespaces/inspector.ts";

@@ -9,6 +9,8 @@ import { ShareReader } from "../../../simulation/actors/share_reader.ts";
 import type { Chance } from "../../../support/chance.ts";
 import { PORT } from "./machine.ts";
 
+export { createTopic, reassign } from "../../../simulation/actors/admin.ts";
+
 export const PARTITIONS = [0, 1, 2];
 /** The longest pause between two operations of a client. */
 const PAUSE_MS_MAX = 200;
