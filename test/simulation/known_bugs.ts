@@ -437,8 +437,8 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
   "unverified-check": {
     what: "a transaction ignores the conditions on keys that it does not write",
     file: "engine/embed/database/remote/transactions.ts",
-    right: "if (checks.length === 0) return;",
-    wrong: "return;",
+    right: "at < checks.length; at += CHECKS_MAX",
+    wrong: "at < 0; at += CHECKS_MAX",
   },
   "unguarded-position": {
     what: "a transaction saves a position that another reader has moved",

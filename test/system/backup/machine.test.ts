@@ -1,5 +1,5 @@
 /** The commands that take a data directory cover all brokers of a machine. */
-import { afterEach, expect, test } from "bun:test";
+import { afterEach, expect, spyOn, test } from "bun:test";
 import {
   cpSync,
   existsSync,
@@ -13,6 +13,7 @@ import {
 } from "node:fs";
 import { withBackups } from "../../../engine/cli/backup/backup_tools.ts";
 import { checkDatabase, openDatabase, recoverDatabase } from "../../../engine/embed/index.ts";
+import type { DiskLock } from "../../../engine/io/disk.ts";
 import { systemDisk } from "../../../engine/io/system/disk_system.ts";
 import { furtherSlots } from "../../../engine/storage/directory/machine_directory.ts";
 import { LiveNode } from "../../../engine/tools/backup/live_node.ts";
@@ -282,13 +283,14 @@ test(
       // Two brokers are complete, and only the marker of the first is left to remove.
       const disk = systemDisk({ readOnly: false });
       const removeTree = disk.removeTree.bind(disk);
+      const lock = spyOn(disk, "lock");
       disk.removeTree = (name) => {
         if (name === `${node.dir}/millrace.restoring`) throw new Error("killed");
         removeTree(name);
       };
       expect(await refusal(restore(tools, await planRestore(tools, NEWEST), [{ dir: node.dir, disk }]))).toBe("killed");
+      for (const { value } of lock.mock.results) (value as DiskLock).release();
     });
-    rmSync(`${node.dir}/.lock`);
     expect(slotsIn(node.dir)).toEqual([2, 3]);
     expect(await node.refusal(...brokerFlags(3))).toContain("is only partly restored");
     await command("restore", backups, node.dir, "--standalone");

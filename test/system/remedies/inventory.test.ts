@@ -9,7 +9,7 @@ import { PROCEDURES, RECOVERY_HEADINGS } from "../../support/remedies/procedure_
 import { literalsIn } from "../../support/remedies/string_literals.ts";
 
 /** The flags of `millrace` itself, and those of Bun, systemd-notify and old Kafka tools. */
-const FOREIGN_FLAGS = ["help", "version", "hot", "ready", "zookeeper"];
+const FOREIGN_FLAGS = ["help", "version", "hot", "ready", "zookeeper", "allow-ffi"];
 
 const messages = allMessages();
 const naming = messages.filter((message) => !message.isHelp && namesCommandOrFlag(message));
