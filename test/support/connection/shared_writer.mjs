@@ -5,7 +5,7 @@ const [dir, name] = process.argv.slice(2);
 const db = await connect(dir);
 const [events, totals] = [await db.topic("events"), await db.topic("totals")];
 let isOver = false;
-process.stdin.once("data", () => process.stdin.destroy()).once("close", () => (isOver = true));
+process.stdin.once("data", () => ((isOver = true), process.stdin.destroy()));
 
 async function counted(record) {
   for (;;) {
