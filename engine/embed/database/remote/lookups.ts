@@ -2,7 +2,7 @@ import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
 import { ASK_AGAIN, QueryKind } from "../../../core/wire/api/1004_key_lookup.ts";
 import type { FoundRecord, PartitionFindings, QueryResult } from "../../../core/wire/api/1004_key_lookup.ts";
-import type { Operation } from "../../../tools/client/operations.ts";
+import type { Operation, Operations } from "../../../tools/client/operations.ts";
 import type { PartitionRoute } from "../../../tools/client/routes.ts";
 import type { Link } from "./link.ts";
 import type { LookupRequests, QueryInput } from "./lookup_requests.ts";
@@ -99,17 +99,20 @@ export class Lookups {
       });
       this.#onFindings(findings);
       const count = round.keys.length + round.queries.length;
-      distribute(round, findings, route.name);
+      const trouble = distribute(round, findings, route.name, this.#link.operations);
       const isBuilding = findings.indexedTo > indexedTo && findings.indexedTo < findings.stableOffset;
       if (isBuilding || round.queries.length < count) operation.progressed();
       if (round.queries.length > 0) operation.waitsFor(heldBack(route.name, findings));
+      // Another replica may take over from a leader that cannot read.
+      if (trouble !== null) await Promise.all([operation.during(route.renew()), operation.pause(trouble)]);
       [isFirst, indexedTo] = [false, findings.indexedTo];
     }
   }
 }
 
-/** Leaves in `round` what has to be asked again. */
-function distribute(round: Round, findings: PartitionFindings, name: string): void {
+/** Leaves in `round` what has to be asked again. Returns a failure that may pass. */
+function distribute(round: Round, findings: PartitionFindings, name: string, operations: Operations): Error | null {
+  let trouble: Error | null = null;
   // A key that is written again and again must not wait for more than what had been committed by now.
   const to = findings.highWatermark;
   const again: QueryQuestion[] = [];
@@ -124,10 +127,16 @@ function distribute(round: Round, findings: PartitionFindings, name: string): vo
     const { errorCode, errorMessage } = result;
     if (errorCode === ErrorCode.NONE) question.resolve(result);
     else if (errorCode === ErrorCode.REQUEST_TIMED_OUT) again.push({ ...question, query: { to, ...question.query } });
-    else question.reject(new KafkaError(errorCode as ErrorCode, `${name}: ${errorMessage}`));
+    else {
+      const error = new KafkaError(errorCode as ErrorCode, `${name}: ${errorMessage}`);
+      if (!operations.isPassing(error)) return question.reject(error);
+      trouble = error;
+      again.push(question);
+    }
   });
   for (const { resolve } of round.others) resolve(findings);
   [round.keys, round.queries, round.others] = [[], again, []];
+  return trouble;
 }
 
 export function heldBack(name: string, { stableOffset }: { readonly stableOffset: number }): KafkaError {

@@ -38,6 +38,7 @@ const CLIENTS = [
 ];
 /** For each key, before, during and after a fault. */
 const OPERATIONS_MIN = 10;
+const REJOIN_MS_MAX = 6_000;
 
 const plan = JSON.parse(process.argv[2]!) as Plan;
 await makeBridge();
@@ -62,11 +63,24 @@ async function mendAll(): Promise<void> {
   await step("the cluster is whole", inspector.untilWhole());
 }
 
+/** A sick broker stays out of the ISRs twice as long with each relapse, unless it restarts. */
+async function mendSoon(): Promise<void> {
+  const mended = mendAll();
+  if (await Promise.race([mended.then(() => true), Bun.sleep(REJOIN_MS_MAX)])) return;
+  const states = await step("the ISRs are known", Promise.all(PARTITIONS.map(stateOf)));
+  for (const machine of machines) {
+    if (states.every(({ isrNodes }) => isrNodes.includes(machine.id))) continue;
+    await FAULTS["kill"]!.strike(machine, []);
+    await machine.mend();
+  }
+  await mended;
+}
+
 function keysOf(round: number): string[] {
   return Array.from({ length: KEYS_PER_ROUND }, (_, at) => `${round}-${at}`);
 }
 
-async function stateOf(partition: number): Promise<{ leaderId: number; replicaNodes: readonly number[] }> {
+async function stateOf(partition: number) {
   const call = { request: metadataRequest, response: metadataResponse };
   const { topics } = await admin.anybody(call, { topics: [{ name: TOPIC }] });
   return topics[0]!.partitions.find(({ partitionIndex }) => partitionIndex === partition)!;
@@ -94,7 +108,7 @@ async function playRound(round: number): Promise<void> {
   else await FAULTS[name]!.strike(machines[victim - 1]!, others);
   await goOn("during the fault");
   if (name === "reassignment") await move(partition, [victim, ...otherIds]);
-  await mendAll();
+  await mendSoon();
   await goOn("after the fault");
 }
 
