@@ -163,8 +163,9 @@ export class Caller {
     const late = Promise.withResolvers<never>();
     const cancel = this.#around.after(CALL_MS_MAX, () => late.reject(new NoResponse(`${host} says nothing`)));
     try {
-      const answered = connecting.then((client) => client.call(call, value, version));
-      return await Promise.race([answered, late.promise]);
+      // A real client does not send a request that it has given up before its connection was made.
+      const client = await Promise.race([connecting, late.promise]);
+      return await Promise.race([client.call(call, value, version), late.promise]);
     } catch (error) {
       if (this.#clients.get(host) === connecting) this.#clients.delete(host);
       connecting.then(
