@@ -12,6 +12,13 @@ export interface Rounds<Side, Sample> {
   readonly isEnough?: (samples: readonly (readonly Sample[])[]) => boolean;
 }
 
+/** Parses the value of `--rounds`. */
+export function roundsOf(text: string): number {
+  const rounds = Number(text);
+  if (!Number.isInteger(rounds) || rounds < 1) throw new Error(`--rounds ${text}: give a whole number above 0`);
+  return rounds;
+}
+
 /** Returns samples by side, then by round. The order alternates because each run affects the next. */
 export async function inRounds<Side, Sample>(
   sides: readonly Side[],

@@ -104,6 +104,7 @@ const SCENARIOS: Record<string, () => Promise<number[]>> = {
       await medianMs(atomic(same)),
       await medianMs(atomic(others)),
       await medianMs(get),
+      await medianMs(() => db.listTopics() as Promise<unknown>),
     ];
   },
 

@@ -10,7 +10,7 @@ import { freePort, freePorts, mustRun } from "../../test/support/programs/proces
 import { millraceEntry, newDir, startMillrace } from "../load/targets.ts";
 import type { Target } from "../load/targets.ts";
 
-export const ROUND_TRIP_MS = 20;
+const ROUND_TRIP_MS = 20;
 const PROXY_HOST = "127.0.0.2";
 
 export interface Server extends AsyncDisposable {

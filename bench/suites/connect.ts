@@ -14,9 +14,9 @@ import { shortNumber } from "../../engine/tools/shell/units.ts";
 import { mustRun } from "../../test/support/programs/process.ts";
 import { BUN, DENO, ROOT, RUNTIME_ENV, installLibrary, installRuntimes } from "../../test/support/runtimes/runtimes.ts";
 import type { Runtime } from "../../test/support/runtimes/runtimes.ts";
-import { ROUND_TRIP_MS, oneNode, threeDistantNodes, valkey } from "../connect/servers.ts";
+import { oneNode, threeDistantNodes, valkey } from "../connect/servers.ts";
 import { newDir } from "../load/targets.ts";
-import { inRounds, ratioOf } from "../pairs.ts";
+import { inRounds, ratioOf, roundsOf } from "../pairs.ts";
 import { keepRawData } from "../raw_data.ts";
 import { intervalText, markdownTable } from "../table.ts";
 
@@ -32,9 +32,12 @@ const SCENARIOS: Record<string, { readonly titles: readonly string[]; readonly s
   followers: { titles: ["Time of an append beside 10,000 followers, over alone"] },
   takeover: { titles: ["Longest write when the owner is killed, ms"] },
   latency: {
-    titles: ["Conditional append", "Atomic write, one leader", "Atomic write, three leaders", "`get`"].map(
-      (title) => `${title}, round trips`,
-    ),
+    titles: [
+      ...["Conditional append", "Atomic write, one leader", "Atomic write, three leaders", "`get`"].map(
+        (title) => `${title}, round trips`,
+      ),
+      "A round trip, as a Metadata request takes it, ms",
+    ],
   },
 };
 
@@ -42,8 +45,7 @@ const text = { type: "string" } as const;
 const { values } = parseArgs({
   options: { rounds: { ...text, default: "3" }, only: text, project: text, json: { type: "boolean" } },
 });
-const rounds = Number(values.rounds);
-if (!Number.isInteger(rounds) || rounds < 1) throw new Error(`--rounds ${values.rounds}: give a whole number above 0`);
+const rounds = roundsOf(values.rounds);
 const cwd = values.project ?? newDir(null, "project");
 
 async function measure({ command }: Runtime, scenario: string, side: string, address: string): Promise<number[]> {
@@ -61,8 +63,12 @@ async function samplesOf(runtime: Runtime, scenario: string, sides: readonly str
   }
   if (scenario === "latency") {
     await using nodes = await threeDistantNodes();
-    const ms = await measure(runtime, scenario, nodes.leaders.join(), nodes.address);
-    return [[ms.map((figure) => figure / ROUND_TRIP_MS)]];
+    return await inRounds(sides, { rounds }, async () => {
+      const ms = await measure(runtime, scenario, nodes.leaders.join(), nodes.address);
+      // The proxy's timers make a round trip longer than it is set to be.
+      const roundTripMs = ms.pop()!;
+      return [...ms.map((figure) => figure / roundTripMs), roundTripMs];
+    });
   }
   await using node = await oneNode();
   await using peer = sides.includes("valkey") ? await valkey() : null;

@@ -13,7 +13,7 @@ import { shortNumber } from "../../engine/tools/shell/units.ts";
 import { run } from "../../test/support/programs/process.ts";
 import { BUN, NODE, installLibrary, installRuntimes } from "../../test/support/runtimes/runtimes.ts";
 import { newDir, removeDir } from "../load/targets.ts";
-import { inRounds, ratioOf } from "../pairs.ts";
+import { inRounds, ratioOf, roundsOf } from "../pairs.ts";
 import { intervalText, markdownTable } from "../table.ts";
 import { keepRawData } from "../raw_data.ts";
 
@@ -66,8 +66,7 @@ const flag = { type: "boolean" } as const;
 const { values } = parseArgs({
   options: { rounds: { ...text, default: "5" }, only: text, project: text, node: flag, json: flag },
 });
-const rounds = Number(values.rounds);
-if (!Number.isInteger(rounds) || rounds < 1) throw new Error(`--rounds ${values.rounds}: give a whole number above 0`);
+const rounds = roundsOf(values.rounds);
 const runtime = values.node === true ? NODE : BUN;
 const cwd = values.project ?? newDir(null, "project");
 

@@ -27,7 +27,7 @@ import { BROKER_PROPERTIES, PRODUCE_TOPIC } from "../load/network_run.ts";
 import { NETWORK_SCENARIOS } from "../load/scenarios.ts";
 import { newDir, removeDir } from "../load/targets.ts";
 import { markdownTable } from "../table.ts";
-import { inRounds, ratioOf } from "../pairs.ts";
+import { inRounds, ratioOf, roundsOf } from "../pairs.ts";
 import { keepRawData } from "../raw_data.ts";
 
 /** Measures once. */
@@ -47,8 +47,7 @@ const text = { type: "string" } as const;
 const { values } = parseArgs({
   options: { rounds: { ...text, default: "5" }, only: text, project: text, json: { type: "boolean" } },
 });
-const rounds = Number(values.rounds);
-if (!Number.isInteger(rounds) || rounds < 1) throw new Error(`--rounds ${values.rounds}: give a whole number above 0`);
+const rounds = roundsOf(values.rounds);
 const cwd = values.project ?? newDir(null, "project");
 
 async function child(runtime: Runtime, what: string, ...more: string[]): Promise<number> {

@@ -20,7 +20,7 @@ import { startMillrace } from "../load/targets.ts";
 import type { Target } from "../load/targets.ts";
 import { markdownTable } from "../table.ts";
 import { KEYS, load } from "../security/sides.ts";
-import { inRounds, ratioOf } from "../pairs.ts";
+import { inRounds, ratioOf, roundsOf } from "../pairs.ts";
 import { median } from "../../engine/tools/bench/statistics.ts";
 import { keepRawData } from "../raw_data.ts";
 
@@ -132,8 +132,7 @@ function cellsOf({ batchBytes, title }: Row, [threads, other]: Figures[][]): str
 }
 
 const { values } = parseArgs({ options: { rounds: { type: "string", default: "6" }, vs: { type: "string" } } });
-const rounds = Number(values.rounds);
-if (!Number.isInteger(rounds) || rounds < 1) throw new Error(`--rounds ${values.rounds}: give a whole number above 0`);
+const rounds = roundsOf(values.rounds);
 useSameCongestionControl(console.error);
 const here = join(import.meta.dir, "../..");
 const sides: Side[] = [];

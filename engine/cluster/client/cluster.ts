@@ -41,7 +41,7 @@ function isSame(one: ServerAddress, other: ServerAddress): boolean {
   return one.host === other.host && one.port === other.port;
 }
 
-/** Tries the next item when one has failed, or is silent for HEDGE_MS. A broker's refusal is final. */
+/** Tries the next item when one has failed, or is silent for HEDGE_MS. Only a lost connection is not final. */
 async function hedged<Item, Result>(
   clock: Clock | undefined,
   items: readonly Item[],
@@ -53,7 +53,7 @@ async function hedged<Item, Result>(
     attempts.push(attempt);
     const isServed = Promise.race([attempt, Promise.any(attempts)]).then(
       () => true,
-      (error: unknown) => error instanceof KafkaError,
+      (error: unknown) => !(error instanceof ConnectionLost),
     );
     if (await (clock === undefined ? isServed : within(clock, HEDGE_MS, isServed))) {
       return Promise.race([attempt, Promise.any(attempts)]);
@@ -88,7 +88,7 @@ export class Cluster {
     this.#mayNeedLogin = options.login === undefined;
   }
 
-  /** Uses the first of `servers` that answers. */
+  /** Uses the first of `servers` that responds. With a clock, a silent one has only a head start over the next. */
   static async connect(
     servers: string,
     clientId: string,
@@ -96,37 +96,22 @@ export class Cluster {
     security: ClientSecurity & Omit<ClientOptions, "host" | "port" | "clientId"> = {},
   ): Promise<Cluster> {
     const options = { clientId, ...(clock === undefined ? {} : { clock }), ...security };
-    const failures: ConnectionLost[] = [];
     const addresses = parseServers(servers);
     checkSchemes(servers, security);
-    for (const address of addresses) {
-      try {
-        return new Cluster(options, addresses, await Client.connect({ ...options, ...address }));
-      } catch (error) {
-        if (!(error instanceof ConnectionLost)) throw error;
-        failures.push(error);
-      }
-    }
-    throw new UsageError(connectFailureText(failures, security), { cause: failures[0] });
-  }
-
-  /** Like `connect`, but a silent server has only a head start over the next. The lifetime closes what is left. */
-  static async connectSoon(
-    servers: string,
-    clientId: string,
-    clock: Clock,
-    rest: ClientSecurity & Omit<ClientOptions, "host" | "port" | "clientId">,
-  ): Promise<Cluster> {
-    const [options, addresses] = [{ clientId, clock, ...rest }, parseServers(servers)];
     const attempts: Promise<Client>[] = [];
-    const connect = (address: ServerAddress): Promise<Client> =>
-      attempts[attempts.push(Client.connect({ ...options, ...address })) - 1]!;
+    const connect = (address: ServerAddress): Promise<Client> => {
+      attempts.push(Client.connect({ ...options, ...address }));
+      return attempts.at(-1)!;
+    };
     let first: Client | null = null;
     try {
-      return new Cluster(options, addresses, (first = await hedged(clock, addresses, connect)));
+      first = await hedged(clock, addresses, connect);
+      return new Cluster(options, addresses, first);
     } catch (error) {
       if (!(error instanceof ConnectionLost)) throw error;
-      throw new UsageError(connectFailureText([error], rest), { cause: error });
+      const reasons = await Promise.all(attempts.map((attempt) => attempt.catch((reason: unknown) => reason)));
+      const failures = reasons.filter((reason) => reason instanceof ConnectionLost);
+      throw new UsageError(connectFailureText(failures, security), { cause: error });
     } finally {
       for (const attempt of attempts) attempt.then((client) => client === first || client.close(), ignore);
     }

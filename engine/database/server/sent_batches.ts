@@ -67,13 +67,15 @@ export class SentBatches {
   }
 
   /**
-   * For a retry that is not stored. The log has forgotten a producer whose sequence has begun, and may have forgotten
-   * one whose first batch looked expired from the start. Throws KafkaError, which leaves the outcome open.
+   * For a retry that is not stored. The log has forgotten a producer whose sequence has begun. It may also have missed a
+   * first batch, if that looked expired from the start, or was deleted before this replica copied the partition. Throws
+   * KafkaError, which leaves the outcome open.
    */
-  requireRemembered(expiredBeforeMs: number): void {
+  requireRemembered(expiredBeforeMs: number, isReplica: boolean): void {
     const [{ name, partition }, { baseSequence, producerId }] = [this.target, this.#headers[0]!];
     if (partition.log.producers.has(producerId)) return;
-    if (baseSequence === 0 && batch.maxTimestampOf(this.batches.at(-1)!.bytes, 0) > expiredBeforeMs) return;
+    const isExpired = batch.maxTimestampOf(this.batches.at(-1)!.bytes, 0) <= expiredBeforeMs;
+    if (baseSequence === 0 && !isExpired && !(isReplica && partition.log.logStartOffset > 0)) return;
     throw new KafkaError(ErrorCode.UNKNOWN_PRODUCER_ID, `${name} no longer knows whether it has stored this write`);
   }
 

@@ -66,10 +66,6 @@ export class WriteCall {
     return this.#saves.length > 0 || this.#parts.reduce((sum, { batches }) => sum + batches.length, 0) > 1;
   }
 
-  get #expiredBeforeMs(): number {
-    return this.#call.services.clock.wallMs() - this.#served.engine.store.config.number("producer.id.expiration.ms");
-  }
-
   get #hasWitnesses(): boolean {
     return this.#parts.some(({ target }) => target.partition.electableReplicas.length > 0);
   }
@@ -163,13 +159,19 @@ export class WriteCall {
         probe("a conditional write is repeated");
         return this.#done(written.map((part) => part.storedOffset()));
       }
-      if (this.#request.isRetry) for (const part of written) part.requireRemembered(this.#expiredBeforeMs);
+      if (this.#request.isRetry) this.#requireRemembered(written);
       for (const part of written) part.requireAcceptable();
       const undecided = all.filter((condition) => !condition.isDecidable());
       const conflicts = undecided.length > 0 ? await this.#decide(undecided, deadlineMs) : conflictsOf(all);
       if (conflicts.length > 0 && !written.some((part) => part.isStored())) return this.#refuse(conflicts);
       if (undecided.length === 0) return this.#done(this.#append(written));
     }
+  }
+
+  #requireRemembered(written: readonly SentBatches[]): void {
+    const { clock, config, peers } = this.#served.engine.store;
+    const expiredBeforeMs = clock.wallMs() - config.number("producer.id.expiration.ms");
+    for (const part of written) part.requireRemembered(expiredBeforeMs, peers !== null);
   }
 
   #requireLed(): void {

@@ -156,6 +156,8 @@ export interface Caller {
   readonly remoteAddress: string;
   /** Absent: the request came in an envelope. */
   readonly openedAt?: MonotonicMs;
+  /** The client has asked for Millrace's own APIs. */
+  knowsOwnTags?: boolean;
   /** The same for all requests of a connection. */
   readonly principal: Principal;
   /** Null: nobody logs in on this listener. */

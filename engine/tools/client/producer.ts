@@ -105,9 +105,9 @@ export async function produceBatch(
     return client.drained().then(() => -1);
   }
   const { responses } = await client.call({ request: produceRequest, response: produceResponse }, request, version);
-  const { baseOffset, errorCode, errorMessage } = responses[0]!.partitionResponses[0]!;
+  const { baseOffset, errorCode, errorMessage, isUnwritten } = responses[0]!.partitionResponses[0]!;
   if (errorCode === ErrorCode.NONE) return baseOffset;
-  const Failure = AFTER_APPEND.includes(errorCode) ? KafkaError : Refused;
+  const Failure = AFTER_APPEND.includes(errorCode) && !isUnwritten ? KafkaError : Refused;
   throw new Failure(errorCode as ErrorCode, `${name} ${index}: ${errorMessage ?? findErrorMessage(errorCode)}`);
 }
 

@@ -1,8 +1,9 @@
 import type { Cluster, TopicPlace } from "../../cluster/client/cluster.ts";
 import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
-import { pause } from "../../io/clock.ts";
+import { SystemClock, pause } from "../../io/clock.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
+import { TopicRoutes } from "./routes.ts";
 
 const RETRY_BACKOFF_MS = 200;
 /** Retries must outlast a failover, which starts when a dead broker's session times out (9 s by default). */
@@ -22,21 +23,21 @@ export function saysLeaderMoves(code: number): boolean {
   return LEADER_CHANGE_ERRORS.has(code);
 }
 
-/** Tracks the partition leaders of a topic across broker failures and restarts. */
+/** How long the commands that read wait for a leader. A single broker that is gone ends them at once. */
 export class TopicLeaders {
   readonly #cluster: Cluster;
-  #topic: TopicPlace;
+  readonly #routes: TopicRoutes;
   /** Retries since the last response from a leader. */
   #retries = 0;
 
   constructor(cluster: Cluster, topic: TopicPlace) {
     this.#cluster = cluster;
-    this.#topic = topic;
+    this.#routes = new TopicRoutes(cluster, new SystemClock(), topic);
   }
 
   /** Returns -1 if the partition has no leader. */
   of(partition: number): number {
-    return this.#topic.leaders[partition] ?? -1;
+    return this.#routes.partitions[partition]?.nodeId ?? -1;
   }
 
   /** Resets the retry count after a leader has responded. */
@@ -44,15 +45,11 @@ export class TopicLeaders {
     this.#retries = 0;
   }
 
-  /** Refreshes the leaders. Keeps the known ones if the request fails. */
+  /** Keeps the known leaders if the request fails. The next request to one of them tells what is wrong. */
   async renew(): Promise<void> {
-    try {
-      const topic = await this.#cluster.topic(this.#topic.name, false);
-      // Ignore a topic that was recreated under the same name.
-      if (topic.id === this.#topic.id) this.#topic = topic;
-    } catch (error) {
-      if (!(error instanceof KafkaError || error instanceof ConnectionLost)) throw error;
-    }
+    await this.#routes.renew().catch((error: unknown) => {
+      if (!(error instanceof KafkaError)) throw error;
+    });
   }
 
   /** Resolves when the caller should retry. Throws `error` if it is not retriable or the retries are exhausted. */

@@ -14,8 +14,10 @@
  * produce_request.ts, which leaves the records in the pieces in which they arrived; this
  * declaration is its reference.
  */
+import { OWN_TAGS_FROM } from "../own_tags.ts";
 import {
   array,
+  bool,
   int16,
   int32,
   int64,
@@ -77,6 +79,8 @@ export const produceResponse = message({
           },
           { versions: "10+", tag: 0 },
         ),
+        /** Millrace's own, for a client that has asked for its APIs: the error came before any append. */
+        isUnwritten: bool({ versions: "9+", default: false, tag: OWN_TAGS_FROM, ignorable: true }),
       }),
     }),
     throttleTimeMs: int32({ default: 0 }),

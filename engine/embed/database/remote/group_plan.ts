@@ -191,8 +191,9 @@ export class GroupPlan {
     }
     for (const [partition, offset] of offsets) {
       const target = all[partition] as RemoteTarget;
-      if (offset === null || offset <= Math.max(target.highWatermark, target.acknowledgedEnd)) continue;
-      if (offset <= (await target.bounds()).highWatermark) continue;
+      // The bounds also tell the leader epoch that is saved with the offset.
+      if (offset === null || offset <= target.highWatermark) continue;
+      if (offset <= Math.max((await target.bounds()).highWatermark, target.acknowledgedEnd)) continue;
       throw new UsageError(
         `position ${position.name}: save the processed records, as they were read from topic ${name}`,
       );

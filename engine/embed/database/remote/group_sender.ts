@@ -4,18 +4,20 @@ import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
 import { databaseWriteRequest } from "../../../core/wire/api/1005_database_write.ts";
 import type { RecordAddress } from "../../../database/records.ts";
+import { allOf } from "../../../io/async/wait.ts";
 import { totalBytes } from "../../../storage/segment/pieces.ts";
 import { isTooLarge } from "../../../tools/client/batch_sender.ts";
-import type { Operation } from "../../../tools/client/operations.ts";
+import type { Operation, Route } from "../../../tools/client/operations.ts";
 import { Producer, Refused, produceBatch } from "../../../tools/client/producer.ts";
 import { sharedRoute } from "../../../tools/client/routes.ts";
 import type { PlannedWrite } from "../backend.ts";
 import { writeConditionally } from "./conditional_write.ts";
 import { GroupPlan } from "./group_plan.ts";
+import type { Part } from "./group_plan.ts";
 import { Unsupported } from "./link.ts";
 import type { Link } from "./link.ts";
 import { commitMoves } from "./positions.ts";
-import type { Positions } from "./positions.ts";
+import type { Move, Positions } from "./positions.ts";
 import type { RemoteTarget } from "./remote_target.ts";
 import { isAborted, isFenced } from "./transactional_producer.ts";
 import { CONDITIONS, Transactions, isLocked } from "./transactions.ts";
@@ -78,7 +80,7 @@ export class GroupSender {
       return only.noteConsecutive(await this.#producer.deliver(operation, only.route, parts, send)); // A
     }
     if (parts.length === 0 && moves.every(({ guard }) => guard === null)) {
-      const route = this.#positions.routeOf(moves[0]!.position.name);
+      const route = alsoRenewing(this.#positions.routeOf(moves[0]!.position.name), routeOf([], moves));
       return this.#producer.deliver(operation, route, [], (client) => commitMoves(client, moves)); // B
     }
     const isOurs = cluster.versionOf(databaseWriteRequest) >= 0;
@@ -92,8 +94,7 @@ export class GroupSender {
 
   /** Resolves to false if it needs a transaction. */
   async #sendAtOnce(operation: Operation, { moves, parts }: GroupPlan): Promise<boolean> {
-    const targets = [...parts.map(({ target }) => target), ...moves.map(({ position }) => position.topic.all[0]!)];
-    const route = sharedRoute((targets as RemoteTarget[]).map((target) => target.route));
+    const route = routeOf(parts, moves);
     const send = async (client: Client, isRetry: boolean): Promise<readonly number[]> => {
       if (client.versionOf(databaseWriteRequest) < 0) {
         throw new Refused(ErrorCode.UNSUPPORTED_VERSION, new Unsupported(CONDITIONS).message);
@@ -125,4 +126,19 @@ export class GroupSender {
     } else if (isAborted(error)) return operation.pause(error, this.#link.machine.random.below(spreadMs));
     throw error;
   }
+}
+
+function routeOf(parts: readonly Part[], moves: readonly Move[]): Route {
+  const targets = [...parts.map(({ target }) => target), ...moves.map(({ position }) => position.topic.all[0]!)];
+  return sharedRoute((targets as RemoteTarget[]).map((target) => target.route));
+}
+
+/** A coordinator's refusal may mean that the topic is gone. */
+function alsoRenewing(coordinator: Route, topics: Route): Route {
+  return {
+    get nodeId() {
+      return coordinator.nodeId;
+    },
+    renew: () => allOf([coordinator.renew(), topics.renew()]),
+  };
 }

@@ -84,11 +84,19 @@ export class LookupRequests {
     throw new ConnectionLost(`the leader of ${route.name} is not confirmed by its followers`);
   }
 
+  /** Resolves to whether a replica has taken note of a query. */
+  async tell(nodeId: number, route: PartitionRoute, query: QueryInput): Promise<boolean> {
+    return (await this.#askWitness(nodeId, entryOf(route, Role.WITNESS, { keys: [], queries: [query] }))) !== null;
+  }
+
+  #testimony(nodeId: number, route: PartitionRoute, usesIndex: boolean): Promise<number | null> {
+    return this.#askWitness(nodeId, entryOf(route, usesIndex ? Role.INDEXING_WITNESS : Role.WITNESS, NO_QUESTIONS));
+  }
+
   /** The latest leader epoch that a replica knows of. Null if it does not tell. */
-  async #testimony(nodeId: number, route: PartitionRoute, usesIndex: boolean): Promise<number | null> {
+  async #askWitness(nodeId: number, entry: Entry): Promise<number | null> {
     try {
       const client = await this.#link.cluster.broker(nodeId, FIRST_TRY.name);
-      const entry = entryOf(route, usesIndex ? Role.INDEXING_WITNESS : Role.WITNESS, NO_QUESTIONS);
       const { errorCode, leaderEpoch } = await this.#send(client, FIRST_TRY, entry, nodeId);
       return errorCode === ErrorCode.NONE ? leaderEpoch : null;
     } catch {

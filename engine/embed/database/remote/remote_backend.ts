@@ -65,7 +65,7 @@ export class RemoteBackend implements Backend {
     // Only the operations that are under way keep the process alive.
     const connect: Dialer["connect"] = (...to) => dialer.connect(...to).then((stream) => (stream.unref?.(), stream));
     const options = { dialer: { connect }, lifetime, answerMsMax: SILENCE_MS_MAX, asksOwnApis: true };
-    const connecting = Cluster.connectSoon(servers, settings.clientId, machine.clock, {
+    const connecting = Cluster.connect(servers, settings.clientId, machine.clock, {
       ...options,
       ...(login && { login }),
     });

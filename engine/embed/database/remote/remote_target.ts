@@ -1,18 +1,10 @@
 import type { Client } from "../../../cluster/client/client.ts";
 import { refuseError } from "../../../cluster/client/coordinators.ts";
 import { batchesIn } from "../../../core/model/batch_run.ts";
-import { ErrorCode } from "../../../core/model/error_code.ts";
 import { leaderEpochOf, nextOffsetOf } from "../../../core/model/record_batch.ts";
 import type { RecordHeader } from "../../../core/model/records.ts";
 import { EARLIEST, LATEST } from "../../../core/wire/api/02_list_offsets.ts";
-import {
-  NO_RECORD,
-  QUERY_COUNT_MAX,
-  QueryKind,
-  Role,
-  keyLookupRequest,
-  keyLookupResponse,
-} from "../../../core/wire/api/1004_key_lookup.ts";
+import { NO_RECORD, QUERY_COUNT_MAX, QueryKind } from "../../../core/wire/api/1004_key_lookup.ts";
 import type { FoundRecord, QueryResult } from "../../../core/wire/api/1004_key_lookup.ts";
 import {
   offsetForLeaderEpochRequest,
@@ -84,6 +76,7 @@ export class RemoteTarget implements Target, FetchedPartition {
   /** The offset after this connection's last write. */
   acknowledgedEnd = 0;
   readonly #link: Link;
+  readonly #requests: LookupRequests;
   readonly #tails: Tails;
   readonly #lookups: Lookups;
   /** Where stretches without a record end, by where they begin. */
@@ -101,6 +94,7 @@ export class RemoteTarget implements Target, FetchedPartition {
     this.name = route.name;
     this.index = route.index;
     this.#link = link;
+    this.#requests = requests;
     this.#tails = tails;
     this.#lookups = new Lookups(link, requests, route, (findings) => this.#noteBounds(findings));
   }
@@ -204,15 +198,7 @@ export class RemoteTarget implements Target, FetchedPartition {
   async #tellWitness(nodeId: number, query: QueryInput): Promise<void> {
     if (nodeId === this.route.nodeId || this.#toldWitnesses.has(nodeId)) return;
     this.#toldWitnesses.add(nodeId);
-    const [topicId, call] = [this.route.topic.place.id, { request: keyLookupRequest, response: keyLookupResponse }];
-    const partitions = [{ topicId, partition: this.index, role: Role.WITNESS, keys: [], queries: [query] }];
-    try {
-      const client = await this.#link.cluster.broker(nodeId, "keys");
-      if ((await client.call(call, { maxWaitMs: 0, partitions })).partitions[0]!.errorCode === ErrorCode.NONE) return;
-    } catch {
-      // The next read tries again.
-    }
-    this.#toldWitnesses.delete(nodeId);
+    if (!(await this.#requests.tell(nodeId, this.route, query))) this.#toldWitnesses.delete(nodeId);
   }
 
   epochBefore(offset: number): number {

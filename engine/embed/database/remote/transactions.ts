@@ -1,4 +1,5 @@
 import type { Client } from "../../../cluster/client/client.ts";
+import { TRANSACTION_KEY, findCoordinator } from "../../../cluster/client/coordinators.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
 import { databaseWriteRequest } from "../../../core/wire/api/1005_database_write.ts";
@@ -7,6 +8,7 @@ import { allOf } from "../../../io/async/wait.ts";
 import { totalBytes } from "../../../storage/segment/pieces.ts";
 import type { Operation, Route } from "../../../tools/client/operations.ts";
 import { WRITE_LANE } from "../../../tools/client/producer.ts";
+import { sharedRoute } from "../../../tools/client/routes.ts";
 import { conflictOf, writeConditionally } from "./conditional_write.ts";
 import { CHECKS_MAX } from "./group_plan.ts";
 import type { Check, GroupPlan, GuardedMove, Part } from "./group_plan.ts";
@@ -20,6 +22,7 @@ import { Conflicts } from "./write_queue.ts";
 export const CONDITIONS = "ifLastOffset, ifEndOffset or check";
 /** Two transactions may wait for each other, so they wait briefly and for different times. */
 const KEY_WAIT_MS = { min: 5, spread: 30 };
+const IDS_TRIED = 12;
 
 /**
  * Commits groups of writes as Kafka transactions, with optimistic concurrency control.
@@ -31,7 +34,8 @@ const KEY_WAIT_MS = { min: 5, spread: 30 };
 export class Transactions {
   readonly #link: Link;
   readonly #positions: Positions;
-  readonly #idle: TransactionalProducer[] = [];
+  /** By the broker that their coordinator was chosen to be, or -1. */
+  readonly #idle = new Map<number, TransactionalProducer[]>();
   readonly #ofPositions = new Map<string, TransactionalProducer>();
 
   constructor(link: Link, positions: Positions) {
@@ -43,9 +47,10 @@ export class Transactions {
   async commit(operation: Operation, { moves, parts }: GroupPlan): Promise<void> {
     const groups = Map.groupBy(moves, ({ position }) => position.name);
     const own = this.#producerOfPosition(moves);
-    const producer =
-      own ?? this.#idle.pop() ?? new TransactionalProducer(this.#link, `millrace-${this.#link.machine.random.uuid()}`);
     const written = parts.filter(({ batches }) => batches.length > 0);
+    const leaderId = written.length === 0 ? -1 : sharedRoute(written.map(({ route }) => route)).nodeId;
+    const idle = this.#idle.getOrInsert(leaderId, []);
+    const producer = own ?? idle.pop() ?? new TransactionalProducer(this.#link, await this.#idAt(operation, leaderId));
     const byteCount = totalBytes(written.flatMap(({ batches }) => batches));
     const scope = { routes: written.map(({ route }) => route), groups: [...groups.keys()], byteCount };
     const steps = new Steps(this.#link, operation, producer);
@@ -65,8 +70,18 @@ export class Transactions {
         ]);
       });
     } finally {
-      if (own === null) this.#idle.push(producer);
+      if (own === null) idle.push(producer);
     }
+  }
+
+  /** A leader saves a round trip if it is the coordinator too, to which it must add its partitions. */
+  async #idAt(operation: Operation, leaderId: number): Promise<string> {
+    const { cluster, machine } = this.#link;
+    const count = leaderId >= 0 && cluster.hasSeveralBrokers ? IDS_TRIED : 1;
+    const ids = Array.from({ length: count }, () => `millrace-${machine.random.uuid()}`);
+    if (count === 1) return ids[0]!;
+    const finding = ids.map((id) => findCoordinator(cluster, TRANSACTION_KEY, id).catch(() => -1));
+    return ids[(await operation.during(Promise.all(finding))).indexOf(leaderId)] ?? ids[0]!;
   }
 
   /**

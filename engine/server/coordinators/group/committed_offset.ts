@@ -57,14 +57,17 @@ export function namesPosition(metadata: string | null): boolean {
   return topicIdIn(metadata) !== undefined;
 }
 
+export function namesOtherTopic(metadata: string | null, topicId: Uuid): boolean {
+  return (topicIdIn(metadata) ?? topicId) !== topicId;
+}
+
 /** What a committed offset means for a position in this topic. Null stands for the oldest record. */
 export function positionOffset(
   committed: { readonly offset: number; readonly metadata: string | null } | undefined,
   topicId: Uuid,
 ): number | null {
   const { metadata = null, offset = -1 } = committed ?? {};
-  const isOfDeletedTopic = (topicIdIn(metadata) ?? topicId) !== topicId;
-  return offset < 0 || isOfDeletedTopic ? null : offset;
+  return offset < 0 || namesOtherTopic(metadata, topicId) ? null : offset;
 }
 
 export function isPosition(offset: NewOffset | undefined): boolean {

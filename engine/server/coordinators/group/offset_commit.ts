@@ -2,7 +2,15 @@ import type { Uuid } from "../../../core/base/uuid.ts";
 import type { StateRecord } from "../runtime/state_machine.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import type { NewOffset } from "./committed_offset.ts";
-import { NO_EXPIRY, asPosition, isPosition, namesPosition, offsetRecord } from "./committed_offset.ts";
+import {
+  NO_EXPIRY,
+  POSITION_RETENTION_MS,
+  asPosition,
+  isPosition,
+  namesOtherTopic,
+  namesPosition,
+  offsetRecord,
+} from "./committed_offset.ts";
 import type { Group, OffsetCommitClaim, PartitionJudge } from "./group.ts";
 
 export interface OffsetToCommit {
@@ -73,6 +81,11 @@ export function planOffsetCommit(
     for (const wanted of topic.partitions) {
       if (wanted.metadata !== null && wanted.metadata.length > rules.metadataLengthMax) {
         ofTopic.push(ErrorCode.OFFSET_METADATA_TOO_LARGE); // E
+        continue;
+      }
+      // The library's request has no topic id, and must not move the position in a later topic of that name.
+      if (commit.retentionMs === POSITION_RETENTION_MS && namesOtherTopic(wanted.metadata, topic.id)) {
+        ofTopic.push(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION);
         continue;
       }
       const refusal = judgeOfPartition?.(topic.id, wanted.partition, topic.name) ?? ErrorCode.NONE;

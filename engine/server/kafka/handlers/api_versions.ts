@@ -34,6 +34,7 @@ const API_VERSIONS = findApi(apiVersionsRequest.apiKey)!;
 /** A controller listener replaces this handler with one that calls `answerVersions` alone. */
 export const apiVersions = sharedApi(API_VERSIONS, apiVersionsRequest, apiVersionsResponse, (request, call) => {
   const response = answerVersions(request, call);
+  if (request.asksOwnApis) call.caller.knowsOwnTags = true;
   const isChecked = response.errorCode === ErrorCode.NONE && call.caller.login?.isAuthenticated !== false;
   if (!isChecked || !isMisrouted(request, call.services.store)) return response;
   return { errorCode: ErrorCode.REBOOTSTRAP_REQUIRED, apiKeys: [] };

@@ -114,6 +114,7 @@ class PartitionAnswer implements AckWaiter {
   logStartOffset = -1;
   declare recordErrors?: readonly { batchIndex: number; batchIndexErrorMessage: string }[];
   declare errorMessage?: string;
+  declare isUnwritten?: boolean;
   declare currentLeader?: { leaderId: number; leaderEpoch: number };
   /** Not for the wire: the offset that it waits for, and whether it still does. */
   endOffset = 0 as Offset;
@@ -527,6 +528,9 @@ class ProduceCall implements Reply, Expiry {
   #finish(): void {
     this.#isDone = true;
     if (this.#hasErrors()) this.#noteRefusals();
+    if (this.#call.caller.knowsOwnTags === true) {
+      for (const answer of this.#answers()) if (answer.endOffset === 0) answer.isUnwritten = true;
+    }
     if (this.#acks === 0) this.#endUnanswered();
     this.#call.answer(this.#acks === 0 ? NO_ANSWER : this);
   }

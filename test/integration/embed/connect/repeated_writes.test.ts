@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { UnknownOutcomeError, connect, startBroker } from "../../../../engine/embed/index.ts";
 import type { NewRecord } from "../../../../engine/embed/index.ts";
-import { newDirectory } from "../../../support/connection/places.ts";
+import { newDirectory, nodes } from "../../../support/connection/places.ts";
 import { freePort } from "../../../support/programs/process.ts";
 import { RemoteBackend } from "../../../../engine/embed/database/remote/remote_backend.ts";
 import { handleOf } from "../../../../engine/embed/database/database_handle.ts";
@@ -61,4 +61,21 @@ test("a write whose producer has expired by its old timestamps is not stored aga
   const [old, unknown] = [{ value: "old", timestamp: 1_000 }, expect.any(UnknownOutcomeError)];
   expect(await loseResponse([], old, false)).toEqual([unknown, ["old"]]);
   expect(await loseResponse([{ value: "warm" }], old, false)).toEqual([unknown, ["warm", "old"]]);
+}, 60_000);
+
+test("a replica that may have missed a first write does not store its retry, but takes one that was refused", async () => {
+  await using place = await nodes(3);
+  await using db = await connect(place.target);
+  const topic = await db.topic("outbox");
+  await topic.append({ value: "deleted" });
+  await topic.deleteBefore(1);
+  await using unsure = await connect(place.target);
+  // This error does not tell whether the batch was appended.
+  place.kit.failNextProduce("REQUEST_TIMED_OUT");
+  await expect((await unsure.topic("outbox")).append({ value: "unsure" })).rejects.toBeInstanceOf(UnknownOutcomeError);
+  await using misled = await connect(place.target);
+  const stale = await misled.topic("outbox");
+  await place.kit.moveLeader("outbox");
+  await stale.append({ value: "refused once" });
+  expect(await Array.fromAsync(topic.read(), ({ value }) => value)).toEqual(["refused once"]);
 }, 60_000);

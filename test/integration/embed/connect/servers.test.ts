@@ -1,5 +1,11 @@
 /** What only a URL has: logins, lost responses, and brokers that go away. */
 import { expect, test } from "bun:test";
+import { Cluster } from "../../../../engine/cluster/client/cluster.ts";
+import { offsetFetchRequest, offsetFetchResponse } from "../../../../engine/core/wire/api/09_offset_fetch.ts";
+import {
+  listTransactionsRequest,
+  listTransactionsResponse,
+} from "../../../../engine/core/wire/api/66_list_transactions.ts";
 import { UnknownOutcomeError, connect } from "../../../../engine/embed/index.ts";
 import type { ConnectionTopic } from "../../../../engine/embed/index.ts";
 import { TRUST, portOf, startSecured } from "../../../support/broker/secured.ts";
@@ -98,4 +104,46 @@ test("writes and followers outlast a restart, and a signal ends their wait", asy
   await kept;
   expect(await followed).toMatchObject([{ value: "kept" }]);
   expect(await valuesOf(topic)).toEqual(["first", "kept"]);
+}, 60_000);
+
+test("a save has the leader epoch of the connection's own append, and moves nothing in a later topic", async () => {
+  await using place = await nodes(1);
+  await using db = await connect(place.target);
+  await using other = await connect(place.target);
+  const topic = await db.topic("events");
+  const position = await topic.position("reader");
+  const address = await topic.append({ value: 1 });
+  await position.save(address);
+  const cluster = await Cluster.connect(place.kit.bootstrapServers, "test");
+  const request = { groupId: "reader", topics: [{ name: "events", partitionIndexes: [0] }] };
+  const { topics } = await cluster
+    .any({ request: offsetFetchRequest, response: offsetFetchResponse }, request, 7)
+    .finally(() => cluster.close());
+  expect(topics[0]!.partitions[0]!.metadata).toEndWith(" epoch 0");
+
+  await other.deleteTopic("events");
+  const later = await other.topic("events");
+  await (await later.position("reader")).save(await later.append([{ value: 1 }, { value: 2 }]));
+  await expect(position.save(address)).rejects.toThrow("topic events was deleted");
+  expect((await later.position("reader")).offsets).toEqual([2]);
+}, 60_000);
+
+test("a transaction on one leader has its coordinator there", async () => {
+  await using place = await nodes(3, { "transaction.state.log.num.partitions": 3 });
+  await place.kit.createTopics({ one: 1, other: 1 });
+  const commit = async () => {
+    await using db = await connect(place.target);
+    const [one, other] = [await db.topic("one"), await db.topic("other")];
+    await db.atomic().append(one, { value: 1 }).append(other, { value: 1 }).commit();
+  };
+  // The first creates the coordinators' topic, and each of the others misses the leader once in 130 times.
+  await commit();
+  await Promise.all(Array.from({ length: 12 }, commit));
+  const cluster = await Cluster.connect(place.kit.bootstrapServers, "test");
+  const leader = await cluster.broker((await cluster.topic("one", false)).leaders[0]!);
+  const call = { request: listTransactionsRequest, response: listTransactionsResponse };
+  const { transactionStates } = await leader
+    .call(call, { stateFilters: [], producerIdFilters: [] })
+    .finally(() => cluster.close());
+  expect(transactionStates.length).toBeGreaterThanOrEqual(9);
 }, 60_000);
