@@ -69,8 +69,18 @@ export async function bundleForNodejs({ entry, outFile, plugins = [] }: BundleOp
     plugins: [...plugins, builtWebUi(await buildScript()), TWINS, relativePaths(dirname(outFile))],
   });
   const temporary = `${outFile}.${process.pid}`;
-  await Bun.write(temporary, outputs[0]);
+  await Bun.write(temporary, withoutIndentation(await outputs[0]!.text()));
   renameSync(temporary, outFile);
+}
+
+/** Saves about 400 KB. A module with an indented line in a template literal stays as it is. */
+function withoutIndentation(bundle: string): string {
+  const transpiler = new Bun.Transpiler({ loader: "js", minifyWhitespace: true, deadCodeElimination: false });
+  const modules = bundle.split(/^(?=\/\/ \S+\.ts$)/m).map((text) => {
+    const flat = text.replaceAll(/^ +/gm, "");
+    return transpiler.transformSync(flat) === transpiler.transformSync(text) ? flat : text;
+  });
+  return modules.join("");
 }
 
 function relativePaths(outFolder: string): BunPlugin {

@@ -67,9 +67,9 @@ export class SentBatches {
   }
 
   /**
-   * For a retry that is not stored. The log has forgotten a producer whose sequence has begun. It may also have missed a
-   * first batch, if that looked expired from the start, or was deleted before this replica copied the partition. Throws
-   * KafkaError, which leaves the outcome open.
+   * For a retry that is not stored. The log has forgotten a producer whose sequence has begun. It may also have missed
+   * a first batch, if that looked expired from the start, or was deleted before this replica copied the partition.
+   * Throws KafkaError, which leaves the outcome open.
    */
   requireRemembered(expiredBeforeMs: number, isReplica: boolean): void {
     const [{ name, partition }, { baseSequence, producerId }] = [this.target, this.#headers[0]!];
