@@ -1,4 +1,5 @@
 /** Records that were acknowledged with acks=1. Only a failure of their partition's leader may lose them, and no handover. */
+import type { MetadataImage } from "../../engine/cluster/metadata/image.ts";
 import { TOPIC } from "./actors/actors.ts";
 import { Violation } from "./history.ts";
 import type { Place, Seen } from "./history.ts";
@@ -18,9 +19,18 @@ interface Failure {
   readonly committed: number;
 }
 
+/** A session that has expired, and whose fence is not committed yet. */
+interface Expiry {
+  readonly brokerEpoch: number | undefined;
+  /** The partitions at the moments when the broker stopped leading them. */
+  readonly deposed: Failure[];
+}
+
 export class LeaderAcks {
   readonly acknowledged: LeaderAck[] = [];
   readonly #failures: Failure[] = [];
+  /** By broker. */
+  readonly #expiries = new Map<number, Expiry>();
 
   /** The broker's process has ended, its disk has failed, or its session has expired. What it has handed over is safe. */
   failed(cluster: WholeCluster, brokerId: number): void {
@@ -28,10 +38,34 @@ export class LeaderAcks {
     for (const [partition, { lastKnownElr, leader, leaderEpoch }] of image.topic(TOPIC)?.partitions.entries() ?? []) {
       const hasHandedOver = leader >= 0 || image.brokers.get(brokerId)?.inControlledShutdown === true;
       if (leader !== brokerId && (hasHandedOver || !lastKnownElr.includes(brokerId))) continue;
-      const replicas = cluster.nodes.flatMap(({ store }) => store?.partitions.openedAt(TOPIC, partition) ?? []);
-      const committed = Math.max(0, ...replicas.map(({ highWatermark }) => highWatermark));
-      this.#failures.push({ partition, epoch: leaderEpoch, committed });
+      this.#failures.push(failureOf(cluster, partition, leaderEpoch));
     }
+  }
+
+  /** The fence waits behind other changes, which can begin further epochs under the same leader. */
+  expired(cluster: WholeCluster, brokerId: number): void {
+    this.failed(cluster, brokerId);
+    this.#expiries.set(brokerId, { brokerEpoch: newestImage(cluster).brokers.get(brokerId)?.epoch, deposed: [] });
+  }
+
+  /** For each commit. The further epochs count only with the fence, which a heartbeat can still call off. */
+  committed(cluster: WholeCluster, before: MetadataImage, image: MetadataImage): void {
+    for (const [brokerId, { brokerEpoch, deposed }] of this.#expiries) {
+      for (const [partition, { leader, leaderEpoch }] of before.topic(TOPIC)?.partitions.entries() ?? []) {
+        if (leader !== brokerId || image.topic(TOPIC)?.partitions[partition]?.leader === brokerId) continue;
+        deposed.push(failureOf(cluster, partition, leaderEpoch));
+      }
+      const broker = image.brokers.get(brokerId);
+      const isCalledOff = broker === undefined || broker.epoch !== brokerEpoch || broker.inControlledShutdown;
+      if (!isCalledOff && !broker.fenced) continue;
+      if (!isCalledOff) this.#failures.push(...deposed);
+      this.#expiries.delete(brokerId);
+    }
+  }
+
+  /** A fence for another reason must not pass for that of an expiry that was called off. */
+  fencedOtherwise(brokerId: number): void {
+    this.#expiries.delete(brokerId);
   }
 
   /** `logs` holds the final records, by partition. */
@@ -47,4 +81,9 @@ export class LeaderAcks {
       );
     }
   }
+}
+
+function failureOf({ nodes }: WholeCluster, partition: number, epoch: number): Failure {
+  const replicas = nodes.flatMap(({ store }) => store?.partitions.openedAt(TOPIC, partition) ?? []);
+  return { partition, epoch, committed: Math.max(0, ...replicas.map(({ highWatermark }) => highWatermark)) };
 }

@@ -116,7 +116,8 @@ const SHORT_METADATA_LOG = {
 const SHORT_SEGMENTS = { "internal.segment.bytes": "500" };
 const LOG_DAMAGED = "a log is damaged";
 const DAMAGE_MESSAGE = /^(a log is damaged|the journal has corrupt blocks)/;
-const SESSION_EXPIRED = "a broker is fenced: its heartbeats have stopped";
+const FENCED = "a broker is fenced:";
+const SESSION_EXPIRED = `${FENCED} its heartbeats have stopped`;
 const SHORT_LOG = /lacks the segments with offsets/;
 const SETTLE_MS = 3_000;
 /** The number of additional operations after a disk was damaged. */
@@ -218,6 +219,7 @@ class Story {
     this.#whole = options.controllers === "steady" ? null : this.#wholeCluster(common);
     this.#cluster = this.#whole ?? new SteadyCluster(this.#world, { ...common, ...this.#listeners });
     for (const node of this.#cluster.nodes) node.onEnd = () => this.#leaderAcks.failed(this.#cluster, node.id);
+    this.#cluster.checkCommit = (before, image) => this.#leaderAcks.committed(this.#cluster, before, image);
     // A controller exits when its disk is full, which counts as another crash.
     this.#filled = this.#whole === null || (!losesMemory && chance.is(0.3)) ? this.#cluster.machines : [];
     this.#faults = new Faults({
@@ -312,7 +314,8 @@ class Story {
       const isFailing = (node: Machine): boolean =>
         node.name === name && (node.disk.fault ?? node.secondDisk?.fault) != null;
       for (const { id } of this.#cluster.nodes.filter(isFailing)) this.#leaderAcks.failed(this.#cluster, id);
-      if (message === SESSION_EXPIRED) this.#leaderAcks.failed(this.#cluster, fields!.brokerId as number);
+      if (message === SESSION_EXPIRED) this.#leaderAcks.expired(this.#cluster, fields!.brokerId as number);
+      else if (message.startsWith(FENCED)) this.#leaderAcks.fencedOtherwise(fields!.brokerId as number);
       if (message === "checkpoint file not written") this.#staleStarts.add(name);
       if (message === LOG_DAMAGED) {
         const { watch } = this.#cluster.machines.find((each) => each.name === name)!;

@@ -61,6 +61,8 @@ export class WholeCluster {
   image!: MetadataImage;
   /** Called at each metadata commit. */
   onCommit: (image: MetadataImage, delta: ImageDelta) => void = () => {};
+  /** For a checker, which has to see every commit while the faults take turns at `onCommit`. */
+  checkCommit: (before: MetadataImage, image: MetadataImage) => void = () => {};
   /** Called when a controller enters a new epoch or learns the epoch's leader. */
   onElection: (node: WholeNode, leaderId: number) => void = () => {};
 
@@ -154,6 +156,7 @@ export class WholeCluster {
     quorum.onLeader((leaderId) => node.quorum === quorum && this.onElection(node, leaderId));
     quorum.onImage((image, delta) => {
       if (node.quorum !== quorum || image.position.offset <= this.image.position.offset) return;
+      this.checkCommit(this.image, image);
       this.image = image;
       this.onCommit(image, delta);
     });
