@@ -1,5 +1,6 @@
 /** A few simulations of failing clusters. `npm run simulate` runs more. */
 import { expect, test } from "bun:test";
+import { MEMTABLES } from "../../engine/database/keys/memtable_budget.ts";
 import { shapeOf } from "./shapes.ts";
 import { runStory } from "./story.ts";
 
@@ -52,4 +53,10 @@ test("one seed is one story, step for step", async () => {
   const once = await tell();
   expect(once.report.faults).toBeGreaterThan(2);
   expect(await tell()).toEqual(once);
+}, 120_000);
+
+test("a finished story leaves no key index in the budget of the process", async () => {
+  const before = MEMTABLES.bytes;
+  await runStory({ seed: 1, nodes: 3, controllers: "steady", operations: 60, forcesLibrary: true });
+  expect(MEMTABLES.bytes).toBe(before);
 }, 120_000);

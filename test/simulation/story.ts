@@ -35,6 +35,7 @@ import { moreClients } from "./actors/more_clients.ts";
 import type { StoryClient } from "./actors/more_clients.ts";
 import { RegistryUser } from "./actors/registry_user.ts";
 import type { Controllers } from "./shapes.ts";
+import { separateMemtables } from "./shared_state.ts";
 import { SteadyCluster } from "./steady_cluster.ts";
 import type { WholeClusterOptions } from "./whole_cluster.ts";
 import { WholeCluster } from "./whole_cluster.ts";
@@ -128,6 +129,7 @@ const MISTAKE = /Assertion|TypeError|RangeError|ReferenceError/;
 
 /** Rejects with a Violation or any other unexpected error. */
 export async function runStory(options: StoryOptions): Promise<StoryReport> {
+  using _ = separateMemtables();
   const story = new Story(options);
   const unheard: unknown[] = [];
   const hear = (error: unknown) => unheard.push(error);
