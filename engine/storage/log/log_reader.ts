@@ -3,10 +3,12 @@ import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import { RecordsError } from "../../core/model/records.ts";
-import type { Disk } from "../../io/disk.ts";
-import { andThen, runSoon } from "../../io/file_steps.ts";
+import { andThen, runSoon, waitFor } from "../../io/file_steps.ts";
 import type { Steps } from "../../io/file_steps.ts";
-import type { SealedSegment } from "../segment/sealed_segment.ts";
+import { ActiveSegment } from "../segment/active_segment.ts";
+import { whenLoaded } from "../segment/pending_read.ts";
+import { SealedSegment } from "../segment/sealed_segment.ts";
+import type { ReadableSegment } from "../segment/segment.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
 import type { LogSegments } from "./log_segments.ts";
 import { floorIndex } from "./read_planner.ts";
@@ -44,16 +46,23 @@ export function recordByTime(
   const { codecs, disk, scanner } = environment;
   const opener = disk.hasThreads ? disk : undefined;
   const bounds = { segments: () => segments.all, scanner, from, upTo, codecs, mayWait: false, opener };
-  if (opener === undefined) return lookUp(bounds, timestamp);
   const least = timestamp === "largest" ? Infinity : timestamp;
-  return andThen(runSoon(loadLargest(disk, [...segments.sealed], least)), () => lookUp(bounds, timestamp));
+  return andThen(runSoon(loadLargest(environment, [...segments.all], least)), () => lookUp(bounds, timestamp));
 }
 
 /** Up to the first segment that has a record of `timestamp` or later. */
-function* loadLargest(disk: Disk, segments: readonly SealedSegment[], timestamp: number): Steps {
+function* loadLargest(environment: LogEnvironment, segments: readonly ReadableSegment[], timestamp: number): Steps {
+  const { disk, scanner } = environment;
   for (const segment of segments) {
-    if (!segment.knowsLargest && !segment.file.isClosed) yield* segment.loadLargest(disk);
-    if (segment.knowsLargest && segment.largestTimestamp().timestamp >= timestamp) return;
+    if (!(segment instanceof SealedSegment || segment instanceof ActiveSegment) || segment.file.isClosed) continue;
+    if (disk.hasThreads && segment instanceof SealedSegment && segment.hasWrongLargest === null) {
+      if (!segment.knowsLargest) yield* segment.loadLargest(disk);
+      if (!segment.file.isClosed) yield* segment.open(disk);
+    }
+    if (segment.hasWrongLargest === null) {
+      yield* waitFor(whenLoaded(segment.file.path, () => scanner.run(false, () => segment.checkLargest(scanner))));
+    }
+    if (segment.hasWrongLargest === false && segment.largestTimestamp().timestamp >= timestamp) return;
   }
 }
 

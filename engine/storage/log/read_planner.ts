@@ -4,6 +4,7 @@ import type { Offset } from "../../core/model/offsets.ts";
 import { MAGIC_V2 } from "../../core/model/record_batch.ts";
 import { SMALL_READ_BYTES_MAX } from "../segment/header_scanner.ts";
 import type { HeaderScanner } from "../segment/header_scanner.ts";
+import { confirmedOffsetBeyond } from "../segment/index_checks.ts";
 import type { FileRange, ReadPlan } from "../segment/read_plan.ts";
 import type { ReadableSegment } from "../segment/segment.ts";
 import { confirmOffset, outOfOrder, positionOf } from "../segment/segment_lookup.ts";
@@ -85,13 +86,27 @@ function findRanges(
     const baseOffset = byteCount === 0 ? startOffset : segment.baseOffset;
     ranges.push({ segment, file: segment.file, position: start, baseOffset, length, loaded });
     const isCut = start + length < end;
-    const beyond = isCut ? (afterOne ?? segment.offsetBeyond(start + length)) : segment.readableEnd;
+    const beyond = isCut ? (afterOne ?? offsetBeyond(segments, index, start + length, scanner)) : segment.readableEnd;
     endOffset = Math.min(upTo, beyond) as Offset;
     if (!isCut) scanner.bookmarks.put(segment, endOffset, end);
     byteCount += length;
     left -= length;
   }
   return { ranges, byteCount, startOffset, endOffset };
+}
+
+/** An offset that is too low would hide aborted transactions from the reader. Only that is worth another read. */
+function offsetBeyond(
+  segments: readonly ReadableSegment[],
+  index: number,
+  position: number,
+  scanner: HeaderScanner,
+): Offset {
+  const segment = segments[index]!;
+  for (let later = index; later < segments.length; later++) {
+    if (segments[later]!.hasTxnIndex === true) return confirmedOffsetBeyond(segment, position, scanner);
+  }
+  return segment.offsetBeyond(position);
 }
 
 /** Index of the last segment that starts at or below `offset`; the first when none does. */

@@ -70,10 +70,9 @@ function walkToTimestamp(query: TimestampQuery): Found {
   for (const segment of query.segments()) {
     if (segment.baseOffset >= query.upTo) return null;
     if (segment.readableEnd <= from) continue;
-    if (segment.largestTimestamp().timestamp < query.timestamp) continue;
+    if (segment.hasWrongLargest !== true && segment.largestTimestamp().timestamp < query.timestamp) continue;
     if (query.opener !== undefined) segment.requireOpen?.(query.opener, true);
-    const near = Math.max(segment.offsetBefore(query.timestamp), from) as Offset;
-    if (positionOf(segment, near, scanner) < 0) continue;
+    if (startBefore(segment, query) < 0) continue;
     let expected = scanner.baseOffset;
     do {
       const isLast = scanner.baseOffset >= query.upTo || scanner.maxTimestamp >= query.timestamp;
@@ -101,6 +100,18 @@ function walkToTimestamp(query: TimestampQuery): Found {
   return null;
 }
 
+/** Like `positionOf`, for the batch where the walk begins. The time index is believed only if that batch agrees. */
+function startBefore(segment: ReadableSegment, { from, scanner, timestamp }: TimestampQuery): number {
+  const front = Math.max(segment.baseOffset, from) as Offset;
+  const near = segment.offsetBefore((timestamp - 1) as TimestampMs);
+  if (near > front && near < segment.readableEnd) {
+    const position = positionOf(segment, near, scanner);
+    const { maxTimestamp } = scanner;
+    if (position >= 0 && maxTimestamp < timestamp && segment.offsetBefore(maxTimestamp) === near) return position;
+  }
+  return positionOf(segment, front, scanner);
+}
+
 /**
  * The first of the records with the largest timestamp in [from, upTo). A promise when a batch that must
  * be looked into is compressed. `upTo` lies between batches, `from` may lie inside one.
@@ -113,7 +124,7 @@ function walkToMaxTimestamp(bounds: Omit<TimestampQuery, "timestamp">): Found {
   const { scanner, from, upTo } = bounds;
   // The index knows it for a whole segment; at the bounds headers must be walked.
   const isIndexed = (segment: ReadableSegment): boolean =>
-    segment.baseOffset >= from && segment.readableEnd <= upTo &&
+    segment.baseOffset >= from && segment.readableEnd <= upTo && segment.hasWrongLargest !== true &&
     segment.largestTimestamp().offset < segment.readableEnd;
   const least = bounds.segments().filter(isIndexed)
     .reduce((most, segment) => Math.max(most, segment.largestTimestamp().timestamp), -1);
@@ -124,7 +135,7 @@ function walkToMaxTimestamp(bounds: Omit<TimestampQuery, "timestamp">): Found {
   for (const segment of bounds.segments()) {
     if (segment.readableEnd <= from || segment.baseOffset >= upTo) continue;
     const largest = segment.largestTimestamp();
-    if (largest.timestamp <= timestamp || largest.timestamp < least) continue;
+    if (segment.hasWrongLargest !== true && (largest.timestamp <= timestamp || largest.timestamp < least)) continue;
     if (bounds.opener !== undefined) segment.requireOpen?.(bounds.opener);
     const isWhole = isIndexed(segment);
     const start = isWhole ? largest.offset : Math.max(segment.baseOffset, from) as Offset;

@@ -105,6 +105,9 @@ function positionOf(
     const from = indexedPosition(disk, dir, baseOffset, offset);
     let endOffset = baseOffset;
     scanner.start(file, from < size ? from : 0, size);
+    // No checksum covers the index, and a wrong position would become the end of the file.
+    const isBefore = from < size && scanner.next() && scanner.baseOffset >= baseOffset && scanner.lastOffset < offset;
+    scanner.start(file, isBefore ? from : 0, size);
     while (scanner.next()) {
       // The batch at `offset` may be the damaged one, whose header can claim anything.
       if (endOffset >= offset || scanner.lastOffset >= offset) return { bytes: scanner.position, endOffset };

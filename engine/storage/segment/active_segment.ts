@@ -8,7 +8,9 @@ import { NO_TIMESTAMP } from "../../core/model/offsets.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import { firstTimestampOf } from "./first_timestamp.ts";
 import { GrowingBytes } from "./growing_bytes.ts";
+import { HeaderScanner } from "./header_scanner.ts";
 import type { IndexCache } from "./index_cache.ts";
+import { areEntriesInOrder, isLargestRefuted } from "./index_checks.ts";
 import {
   ActiveOffsetIndex,
   OFFSET_ENTRY_BYTES,
@@ -18,6 +20,7 @@ import {
   offsetAtPosition,
 } from "./offset_index.ts";
 import type { KeptPart } from "./kept_part.ts";
+import { PendingRead } from "./pending_read.ts";
 import { SealedSegment } from "./sealed_segment.ts";
 import type { ReadableSegment, TimestampOffset } from "./segment.ts";
 import type { SegmentFile } from "./segment_file.ts";
@@ -99,6 +102,7 @@ export const NO_ACCOUNTS: SettledTail = {
 
 const EMPTY: StoredSegment = { sizeBytes: 0, nextOffset: -1 as Offset, hasTxnIndex: false };
 const NOTHING = new Uint8Array(0);
+let indexScanner: HeaderScanner | undefined;
 /** Shared by all segments until their first abort. */
 const NO_ABORTED = new GrowingBytes(TXN_ENTRY_BYTES, NOTHING);
 
@@ -128,6 +132,9 @@ export class ActiveSegment implements ReadableSegment {
   #timeIndex: ActiveTimeIndex | null = null;
   /** `shrink` has dropped the two indexes, whose files have no entry but that of `#largest`. */
   #isShrunk = false;
+  /** The two indexes were rebuilt in memory, and their files still have the damage. */
+  #hasDamagedIndexFiles = false;
+  #hasWrongLargest: boolean | null = false;
   #txnIndex: GrowingBytes | null;
 
   #nextOffset: Offset;
@@ -444,6 +451,11 @@ export class ActiveSegment implements ReadableSegment {
     if (this.#isShrunk) this.#loadIndexes();
     yield* step.waitFor(this.writeOut());
     if (this.#offsetIndex === null || this.#timeIndex === null) return; // never loaded: as stored
+    if (this.#hasDamagedIndexFiles) {
+      yield* step.truncate(this.files.offsetIndex, 0);
+      yield* step.truncate(this.files.timeIndex, 0);
+      this.#hasDamagedIndexFiles = false;
+    }
     const { offsetEntries, timeEntries } = this.#settled;
     yield* persist(this.#offsetIndex.entries, offsetEntries, this.files.offsetIndex);
     yield* persist(this.#timeIndex.entries, timeEntries, this.files.timeIndex);
@@ -497,6 +509,7 @@ export class ActiveSegment implements ReadableSegment {
           offsetIndexBytes: this.#offsetIndex.entries.count * OFFSET_ENTRY_BYTES,
           timeIndexBytes: this.#timeIndex.entries.count * TIME_ENTRY_BYTES,
           largest: this.#largest,
+          isLargestRight: this.#hasWrongLargest === false,
           firstTimestamp: this.#firstTimestamp,
           aborted: this.#txnIndex === null ? null : this.abortedTransactions(),
         },
@@ -510,7 +523,8 @@ export class ActiveSegment implements ReadableSegment {
     if (this.#isShrunk) return 0;
     const { bytes, count } = this.#offsets.entries;
     const entry = findOffsetEntry(bytes, count, this.baseOffset, offset);
-    return entry < 0 ? 0 : entryPosition(bytes, entry);
+    const position = entry < 0 ? 0 : entryPosition(bytes, entry);
+    return position >= 0 && position <= this.#sizeBytes ? position : 0;
   }
 
   likelyPosition(offset: Offset): number {
@@ -535,6 +549,17 @@ export class ActiveSegment implements ReadableSegment {
 
   largestTimestamp(): TimestampOffset {
     return this.#latest;
+  }
+
+  /** Null if that takes `checkLargest`. */
+  get hasWrongLargest(): boolean | null {
+    if (this.#timeIndex === null && !this.#isShrunk) this.#loadIndexes();
+    return this.#hasWrongLargest;
+  }
+
+  /** As in SealedSegment. */
+  checkLargest(scanner: HeaderScanner): void {
+    if (!this.file.isClosed) this.#hasWrongLargest ??= isLargestRefuted(this, this.#settled.largest, scanner);
   }
 
   abortedTransactions(): Uint8Array {
@@ -578,8 +603,39 @@ export class ActiveSegment implements ReadableSegment {
   #loadIndexes(): void {
     if (this.#isShrunk) return this.#restoreIndexes();
     const offsets = readWhole(this.files.offsetIndex, OFFSET_ENTRY_BYTES);
-    this.#takeIndexes(offsets, readWhole(this.files.timeIndex, TIME_ENTRY_BYTES));
+    const times = readWhole(this.files.timeIndex, TIME_ENTRY_BYTES);
+    // The caller may be in the middle of a walk with the shared scanner.
+    const scanner = (indexScanner ??= new HeaderScanner());
+    this.#takeIndexes(offsets, times);
+    try {
+      const isDamaged = !areEntriesInOrder(this, offsets, times) ||
+        scanner.look(false, () => isLargestRefuted(this, this.#largest, scanner));
+      // The event loop does not wait for batches that have left the page cache: a lookup by time checks them.
+      if (isDamaged instanceof PendingRead) this.#hasWrongLargest = null;
+      else if (isDamaged) this.#rebuildIndexes(scanner);
+    } catch (error) {
+      this.#offsetIndex = this.#timeIndex = null;
+      throw error;
+    }
     this.#settled = this.accounts();
+  }
+
+  /** Reads every batch header. One with a damaged offset gets no entry. */
+  #rebuildIndexes(scanner: HeaderScanner): void {
+    this.#takeIndexes(NOTHING, NOTHING);
+    this.#hasDamagedIndexFiles = true;
+    const [offsets, times] = [this.#offsets, this.#times];
+    scanner.start(this.file, 0, this.#readableBytes);
+    for (let least: number = this.baseOffset; scanner.next(); ) {
+      const { lastOffset, maxTimestamp, position } = scanner;
+      if (lastOffset < least || lastOffset >= this.#nextOffset) continue;
+      least = lastOffset + 1;
+      if (maxTimestamp > this.#largest.timestamp) this.#largest = { timestamp: maxTimestamp, offset: lastOffset };
+      if (position - offsets.lastPosition <= this.#settings.indexIntervalBytes) continue;
+      offsets.append(lastOffset, position);
+      times.appendIfLater(this.#largest.timestamp, this.#largest.offset);
+    }
+    this.#bytesSinceEntry = this.#sizeBytes - offsets.lastPosition;
   }
 
   #restoreIndexes(): void {

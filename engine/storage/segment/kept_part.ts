@@ -6,6 +6,7 @@ import type { HeaderScanner } from "./header_scanner.ts";
 import { OFFSET_ENTRY_BYTES, entryOffset, entryPosition, findOffsetEntry } from "./offset_index.ts";
 import type { TimestampOffset } from "./segment.ts";
 import type { SegmentFiles } from "./segment_files.ts";
+import { copyIfIntact } from "./segment_lookup.ts";
 import { TIME_ENTRY_BYTES, entryTimestamp, timeEntryOffset } from "./time_index.ts";
 import { TXN_ENTRY_BYTES, decodeTxnEntry, txnIndexInvalidReason } from "./txn_index.ts";
 
@@ -63,9 +64,10 @@ export function keptBelow(
       offset: timeEntryOffset(timeEntries, times - 1, baseOffset),
     };
   }
+  if (times > 0 && !hasItsBatch(files, fileBytes, offsetEntries, largest, scanner)) return null;
   const entry = isRemembered ? count - 1 : findOffsetEntry(offsetEntries, count, baseOffset, largest.offset);
   const walkFrom = entry < 0 ? 0 : entryPosition(offsetEntries, entry);
-  if (walkFrom > fileBytes) return null;
+  if (walkFrom < 0 || walkFrom > fileBytes) return null;
   scanner.start(files.log, walkFrom, fileBytes);
   let nextOffset = baseOffset;
   let sizeBytes = walkFrom;
@@ -155,6 +157,24 @@ function txnEntriesBelow(
   return txnIndexInvalidReason(below, baseOffset) === null ? below : null;
 }
 
+/** The last time entry becomes the segment's largest timestamp. A damaged batch cannot refute it. */
+function hasItsBatch(
+  { baseOffset, log }: SegmentFiles,
+  fileBytes: number,
+  offsetEntries: Uint8Array,
+  { offset, timestamp }: TimestampOffset,
+  scanner: HeaderScanner,
+): boolean {
+  const entry = findOffsetEntry(offsetEntries, offsetEntries.length / OFFSET_ENTRY_BYTES, baseOffset, offset);
+  const position = entry < 0 ? 0 : entryPosition(offsetEntries, entry);
+  if (offset < baseOffset || position < 0 || position > fileBytes) return false;
+  scanner.start(log, position, fileBytes);
+  while (scanner.next()) {
+    if (scanner.lastOffset >= offset) return scanner.maxTimestamp === timestamp || copyIfIntact(scanner) === null;
+  }
+  return false;
+}
+
 /** Unsynced entries are the last ones: the last that is kept must lead to its ABORT marker. */
 function lastAbortIsThere(
   files: SegmentFiles,
@@ -168,7 +188,7 @@ function lastAbortIsThere(
   const count = offsetEntries.length / OFFSET_ENTRY_BYTES;
   const entry = findOffsetEntry(offsetEntries, count, files.baseOffset, aborted.lastOffset);
   const position = entry < 0 ? 0 : entryPosition(offsetEntries, entry);
-  if (position > fileBytes) return false;
+  if (position < 0 || position > fileBytes) return false;
   scanner.start(files.log, position, fileBytes);
   while (scanner.next()) {
     if (scanner.lastOffset < aborted.lastOffset) continue;

@@ -6,7 +6,9 @@ import { NO_TIMESTAMP } from "../../core/model/offsets.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import { PendingRead } from "./pending_read.ts";
 import { firstTimestampOf } from "./first_timestamp.ts";
+import type { HeaderScanner } from "./header_scanner.ts";
 import type { IndexCache, SealedIndexFile } from "./index_cache.ts";
+import { isLargestRefuted } from "./index_checks.ts";
 import {
   OFFSET_ENTRY_BYTES,
   entryOffset,
@@ -39,6 +41,7 @@ export interface SealedSegmentOptions {
     readonly offsetIndexBytes: number;
     readonly timeIndexBytes: number;
     readonly largest: TimestampOffset;
+    readonly isLargestRight: boolean;
     readonly firstTimestamp: TimestampMs | null;
     readonly aborted: Uint8Array | null;
   };
@@ -70,6 +73,7 @@ export class SealedSegment implements ReadableSegment {
   #offsetIndexBytes: number | null = null;
   #timeIndexBytes: number | null = null;
   #hasReadTimes = false;
+  #hasWrongLargest: boolean | null = null;
 
   constructor(options: SealedSegmentOptions) {
     assert(options.nextOffset >= options.files.baseOffset, "segment ends before it starts");
@@ -83,6 +87,7 @@ export class SealedSegment implements ReadableSegment {
     this.#offsetIndexBytes = options.known.offsetIndexBytes;
     this.#timeIndexBytes = options.known.timeIndexBytes;
     this.#hasReadTimes = true;
+    if (options.known.isLargestRight) this.#hasWrongLargest = false;
     this.#largest = options.known.largest;
     this.#firstTimestamp = options.known.firstTimestamp;
     this.#txnBytes = options.known.aborted;
@@ -124,6 +129,16 @@ export class SealedSegment implements ReadableSegment {
     yield* step.warm(disk, timeIndex, Math.max(0, (sizeBytes ?? 0) - 2 * TIME_ENTRY_BYTES), Infinity);
     this.#timeIndexBytes ??= sizeBytes;
     this.largestTimestamp();
+  }
+
+  /** Null before `checkLargest`. */
+  get hasWrongLargest(): boolean | null {
+    return this.#hasWrongLargest;
+  }
+
+  /** Compares `largestTimestamp` with the batches, once. Throws DiskFault and PendingRead. */
+  checkLargest(scanner: HeaderScanner): void {
+    if (!this.file.isClosed) this.#hasWrongLargest ??= isLargestRefuted(this, this.largestTimestamp(), scanner);
   }
 
   get readableEnd(): Offset {

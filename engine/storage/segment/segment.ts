@@ -28,6 +28,9 @@ export interface ReadableSegment {
   offsetBefore(timestamp: TimestampMs): Offset;
   /** The largest timestamp; when there is none, -1 at the base offset. */
   largestTimestamp(): TimestampOffset;
+  /** True: its batches have refuted `largestTimestamp`, so a lookup by time has to walk them. */
+  readonly hasWrongLargest?: boolean | null;
+  readonly hasTxnIndex?: boolean;
   /** The bytes of its transaction index. */
   abortedTransactions(): Uint8Array;
 }

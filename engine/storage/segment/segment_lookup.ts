@@ -93,11 +93,16 @@ function requireTrueGap(segment: ReadableSegment, offset: Offset, position: numb
 
 /** The whole batch that `scanner` is on. */
 export function intactBatch(segment: ReadableSegment, scanner: HeaderScanner): Uint8Array {
+  const bytes = copyIfIntact(scanner);
+  if (bytes === null) throw new DamagedSegment(segment, `at byte ${scanner.position}: the CRC does not match`);
+  return bytes;
+}
+
+/** Like `intactBatch`, but null for a damaged one. */
+export function copyIfIntact(scanner: HeaderScanner): Uint8Array | null {
   const bytes = scanner.copyBatch();
   const header = { isLegacy: scanner.magic < MAGIC_V2, sizeBytes: scanner.sizeBytes };
-  const isIntact = bytes.length === header.sizeBytes && hasValidChecksum(scans(), bytes, 0, header);
-  if (!isIntact) throw new DamagedSegment(segment, `at byte ${scanner.position}: the CRC does not match`);
-  return bytes;
+  return bytes.length === header.sizeBytes && hasValidChecksum(scans(), bytes, 0, header) ? bytes : null;
 }
 
 /** Walks from the batch before `offset` past the one at `position`. Returns where its predecessor starts, or -1. */
