@@ -1,6 +1,6 @@
 /**
  * Compares `connect` with other JavaScript clients and with Valkey, on Bun and Deno. The source of
- * docs/performance/embedded.md, "Connections".
+ * docs/performance/connections.md.
  *
  *   bun bench/run.ts connect [--rounds 3] [--only PATTERN] [--project FOLDER] [--json]
  *
