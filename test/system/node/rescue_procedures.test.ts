@@ -78,7 +78,8 @@ test(
     await first.says("topics --create --topic afterwards");
     expect(await third.says(ALL)).toBe("one\ntwo\nthree\n");
   },
-  TIMEOUT_MS,
+  // A wait that fails prints its node's log, so it has to end first.
+  2 * TIMEOUT_MS,
 );
 
 test(
