@@ -76,6 +76,7 @@ export class Cluster {
   /** Who asks for a broker that is being connected to gets that connection: `close` must know them all. */
   readonly #connecting = new Map<string, Promise<Client>>();
   #turn = 0;
+  #isClosed = false;
 
   private constructor(
     options: Omit<ClientOptions, "host" | "port">,
@@ -146,7 +147,7 @@ export class Cluster {
     let reason: unknown = null;
     for (const address of [{ host, port }, ...others.filter((other) => !isSame(other, this.#first))]) {
       try {
-        return await Client.connect({ ...this.#options, ...address });
+        return await this.#connect(address);
       } catch (error) {
         if (!(error instanceof ConnectionLost)) throw error;
         reason ??= error;
@@ -200,12 +201,20 @@ export class Cluster {
     const known = this.#clients.get(name);
     if (known !== undefined && !known.isLost) return Promise.resolve(known);
     const connect = async (): Promise<Client> => {
-      const client = await Client.connect({ ...this.#options, ...address });
+      const client = await this.#connect(address);
       this.#clients.set(name, client);
       return client;
     };
     if (!this.#connecting.has(name)) this.#connecting.set(name, connect().finally(() => this.#connecting.delete(name)));
     return this.#connecting.get(name)!;
+  }
+
+  /** A hedged request or a renewal may outlive the work that it was for, and its connection would keep the process. */
+  async #connect(address: ServerAddress): Promise<Client> {
+    const client = this.#isClosed ? null : await Client.connect({ ...this.#options, ...address });
+    if (!this.#isClosed) return client!;
+    client?.close();
+    throw new ConnectionLost("the connection to the cluster is closed");
   }
 
   /** Where the partitions of a topic live. Throws KafkaError when there is no such topic. */
@@ -225,6 +234,7 @@ export class Cluster {
   }
 
   close(): void {
+    this.#isClosed = true;
     this.#first.close();
     for (const client of this.#clients.values()) client.close();
   }

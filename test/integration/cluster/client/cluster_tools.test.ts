@@ -307,3 +307,12 @@ describe("a peer that is no broker", () => {
     await web.stop(true);
   });
 });
+
+test("a connection that is made while its cluster closes does not stay open", async () => {
+  const own = await Cluster.connect(`127.0.0.1:${broker.port}`, "test");
+  const { leaders } = await topicToWrite(own, "closing", new SystemClock());
+  const connecting = own.broker(leaders[0]!);
+  own.close();
+  await expect(connecting).rejects.toBeInstanceOf(ConnectionLost);
+  await expect(own.topic("closing", false)).rejects.toBeInstanceOf(ConnectionLost);
+});
