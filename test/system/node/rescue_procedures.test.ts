@@ -78,8 +78,7 @@ test(
     await first.says("topics --create --topic afterwards");
     expect(await third.says(ALL)).toBe("one\ntwo\nthree\n");
   },
-  // A wait that fails prints its node's log, so it has to end first.
-  2 * TIMEOUT_MS,
+  TIMEOUT_MS,
 );
 
 test(
