@@ -291,15 +291,14 @@ export class TieredReplica {
 
   /**
    * Checkpoints the log start, or a restart would look for deleted records in the store. Errors are ignored so that a
-   * full disk is still freed.
+   * full disk is still freed of the segments that the store has.
    */
   async #persistStart(): Promise<void> {
     const { log } = this;
     const { logStartOffset, sealedSegments } = log;
     const { persistedStart } = log.tiering;
     if (logStartOffset <= Math.max(persistedStart, sealedSegments[0]?.baseOffset ?? Infinity)) return;
-    await this.#context.host.persistLogStarts().catch(onlyKafkaErrors);
-    log.tiering.confirmStart(logStartOffset);
+    await this.#context.host.persistLogStarts().then(() => log.tiering.confirmStart(logStartOffset), onlyKafkaErrors);
   }
 
   /** remote.log.delete.on.disable */

@@ -96,8 +96,9 @@ export class LogRetention {
     frontCheckpoint?.raiseFront(log.topic, log.partition, segments.all[due]?.baseOffset ?? log.logEndOffset);
     if (count === 0) return due;
     if (frontCheckpoint !== null) yield* waitFor(frontCheckpoint.persistFronts());
-    if (movesFirst) yield* waitFor(this.#persistStart());
-    else if (!wasOffloaded) yield* this.#noteSkipped(count);
+    if (movesFirst) {
+      if (!(yield* waitFor(this.#persistStart()))) return 0;
+    } else if (!wasOffloaded) yield* this.#noteSkipped(count);
     if (!wasOffloaded && log.isOpen) {
       yield* waitFor(DeletedKeys.of(log, this.#parts.environment).beforeDeletion(segments.all[count]!.baseOffset));
     }
@@ -168,12 +169,17 @@ export class LogRetention {
     this.#parts.moveStart(offset);
   }
 
-  /** See LogFront. A disk that is too full for the checkpoint must still be freed. */
-  async #persistStart(): Promise<void> {
+  /**
+   * Whether the segments below the start may be deleted; see LogFront. A disk that is too full for the checkpoint must
+   * still be freed, but a tiered log would look for the deleted records in the store after a restart.
+   */
+  async #persistStart(): Promise<boolean> {
     try {
       await this.#parts.replica!.persistLogStart(this.#parts.log.logStartOffset);
+      return true;
     } catch (error) {
       if (!(error instanceof DiskFault) || this.#parts.environment.disk.fault !== null) throw error;
+      return !this.#parts.log.config.remoteStorageEnable;
     }
   }
 
@@ -183,7 +189,7 @@ export class LogRetention {
     const { logStartOffset } = this.#parts.log;
     const { copiedUpTo, persistedStart } = this.#others.tiering;
     const isStartSafe = logStartOffset <= Math.max(persistedStart, all[0]!.baseOffset);
-    const safeUpTo = isStartSafe ? Math.max(copiedUpTo, logStartOffset) : persistedStart;
+    const safeUpTo = Math.max(copiedUpTo, isStartSafe ? logStartOffset : persistedStart);
     const copied = sealed.filter((_, at) => all[at + 1]!.baseOffset <= safeUpTo).length;
     const isAllCopied = sealed.slice(copied).every(({ readableBytes }) => readableBytes === 0);
     if (expired === all.length && isAllCopied) yield* waitFor(this.#parts.rollAtEnd());

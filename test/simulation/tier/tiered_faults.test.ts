@@ -143,3 +143,42 @@ test.each(sampled(Array.from({ length: SEEDS }, (_, seed) => seed)))(
   },
   TIMEOUT_MS,
 );
+
+function firstOnDisk({ log }: TierHarness): number {
+  return log.sealedSegments[0]?.baseOffset ?? log.activeBaseOffset;
+}
+
+test.each([
+  ["copying is disabled", { "remote.log.copy.disable": "true", "local.retention.bytes": "-2" }],
+  ["the store fails", {}],
+])("a disk too full for the checkpoint keeps uncopied segments, or a restart would find a gap: %s", (_, configs) => {
+  const harness = new TierHarness(302, [1], configs);
+  harness.bucket.onStep = () => "fail";
+  harness.write(40);
+  expect(harness.storedSegments()).toEqual([]);
+  const node = harness.node(1);
+  let refused = 0;
+  node.disk.plan = ({ kind, path }) => {
+    if (kind !== "write" || !path.includes("log-start-offset-checkpoint")) return "go";
+    refused++;
+    return "ENOSPC";
+  };
+  node.store!.partitions.find("t", 0)!.deleteRecordsBefore(30 as never);
+  harness.until(() => refused > 20 || firstOnDisk(harness) > 0);
+  expect(firstOnDisk(harness)).toBe(0);
+  node.disk.plan = null;
+  harness.until(() => firstOnDisk(harness) > 0);
+  expect(harness.read(30)).toEqual(harness.written.slice(30));
+});
+
+test("a disk too full for the checkpoint deletes the segments that were copied", () => {
+  const harness = new TierHarness(303, [1], { "local.retention.bytes": "-2" });
+  harness.write(40);
+  harness.until(() => harness.log.tiering.copiedUpTo >= harness.log.activeBaseOffset);
+  const node = harness.node(1);
+  node.disk.plan = ({ kind, path }) =>
+    kind === "write" && path.includes("log-start-offset-checkpoint") ? "ENOSPC" : "go";
+  node.store!.partitions.find("t", 0)!.deleteRecordsBefore(30 as never);
+  harness.until(() => firstOnDisk(harness) > 0);
+  expect(harness.log.tiering.persistedStart).toBe(0);
+});
