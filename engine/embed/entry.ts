@@ -8,6 +8,7 @@
 import { version } from "../../package.json";
 import { BrokersOfLoads } from "./brokers_of_loads.ts";
 import { requireBun } from "./bun_version.ts";
+import { RUNNING_WORKERS } from "./database/queue/running_workers.ts";
 import { loadLateModules, restoreModules } from "./hot_modules.ts";
 import type { KeptModules } from "./hot_modules.ts";
 import * as loaded from "./index.ts";
@@ -17,6 +18,7 @@ interface Engine {
   readonly api: typeof loaded;
   readonly brokers: BrokersOfLoads;
   readonly modules: KeptModules;
+  readonly workers: typeof RUNNING_WORKERS;
 }
 
 requireBun(process.versions.bun);
@@ -25,11 +27,13 @@ const ENGINE_KEY = Symbol.for(`millrace ${version}`);
 const shared = globalThis as { [ENGINE_KEY]?: Engine };
 
 restoreModules(shared[ENGINE_KEY]?.modules ?? new Map());
-const { api, brokers } = (shared[ENGINE_KEY] ??= {
+const { api, brokers, workers } = (shared[ENGINE_KEY] ??= {
   api: loaded,
   brokers: new BrokersOfLoads(),
   modules: loadLateModules(),
+  workers: RUNNING_WORKERS,
 });
+if (process.execArgv.includes("--hot")) for (const worker of workers) void worker.close();
 export const { AppendAborted, DataDirectoryError, DiskFault, KafkaError, UnknownOutcomeError, UsageError } = api;
 export const { ConflictError, EmbeddedLog, checkDatabase, recoverDatabase, restoreDatabase } = api;
 export const connect = acrossJestFiles(api.connect);

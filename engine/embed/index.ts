@@ -11,6 +11,8 @@ export type {
   AtomicWrite, Database, DatabaseBackup, DatabaseBackupOptions, DatabaseOptions, FollowOptions, NewRecord,
   RecordAddress, Topic, TopicAppendOptions, TopicOptions, TopicPosition, TopicReadOptions, TopicRecord, ValueCodec,
   KeysOptions, PositionResetOptions, CheckOptions, TopicEntry, ConnectOptions, Connection, ConnectionTopic,
+  Backoff, DeadJob, Job, JobOptions, NewJob, Queue, QueueCounts, QueueOptions, QueueWorker, RepeatOptions,
+  RepeatingJob, WorkOptions,
 } from "./database/api.ts";
 export { checkDatabase, recoverDatabase, restoreDatabase } from "./repair_database.ts";
 export type {

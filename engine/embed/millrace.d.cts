@@ -71,11 +71,21 @@ export interface Connection extends AsyncDisposable {
     listTopics(options?: SignalOption): Promise<string[]> | string[];
     /** Permanently deletes a topic and its records. Resolves to false if it does not exist. */
     deleteTopic(name: string, options?: SignalOption): Promise<boolean>;
+    /** Opens a job queue, and creates it if it does not exist. Values are stored as in `topic`. */
+    queue(name: string, options: QueueOptions & {
+        readonly values: "text";
+    }): Promise<Queue<string>>;
+    queue(name: string, options: QueueOptions & {
+        readonly values: "bytes";
+    }): Promise<Queue<Uint8Array>>;
+    queue<Value = unknown>(name: string, options?: QueueOptions & ValuesOption<Value>): Promise<Queue<Value>>;
+    /** Permanently deletes a queue with all its jobs. Resolves to false if it does not exist. */
+    deleteQueue(name: string, options?: SignalOption): Promise<boolean>;
     /** Starts an atomic write across topics and positions. Nothing is written until `commit`. */
     atomic(): AtomicWrite;
     /** Adds an incremental backup to a folder, while writes continue. `restoreDatabase` reads it. Not for a URL. */
     backup(folder: string, options?: DatabaseBackupOptions): Promise<DatabaseBackup>;
-    /** Waits for pending writes, ends all readers and releases the directory. */
+    /** Closes its workers, waits for pending writes, ends all readers and releases the directory. */
     close(): Promise<void>;
 }
 
@@ -249,6 +259,68 @@ export interface ValueCodec<Value> {
     decode(bytes: Uint8Array): Value;
 }
 
+export interface QueueOptions extends SignalOption {
+    /** The partition count of a new queue (default 1). Several spread it over the brokers of a cluster. */
+    readonly partitions?: number;
+}
+
+/** Jobs whose values have the type `Value`. Each runs at least once, and stays until it is done or dropped. */
+export interface Queue<Value> {
+    readonly name: string;
+    /** Kafka producers add jobs to this topic, and share consumers take them as the group of the same name. */
+    readonly topic: string;
+    /** Resolves to the job's ID when it is durable. */
+    add(value: Value, options?: JobOptions & SignalOption): Promise<string>;
+    /** Adds all of the jobs or none of them, and resolves to their IDs. */
+    addMany(jobs: readonly NewJob<Value>[], options?: SignalOption): Promise<string[]>;
+    /** Starts a worker, which keeps the process alive. A job is done when `handler` resolves; a throw fails it. */
+    work(handler: (job: Job<Value>) => unknown, options?: WorkOptions): Promise<QueueWorker>;
+    /** It is not a snapshot, and reads the jobs that it counts. */
+    counts(options?: SignalOption): Promise<QueueCounts>;
+    /** Lists the dead jobs. */
+    dead(options?: DeadJobsOptions): AsyncGenerator<DeadJob<Value>, void, undefined>;
+    /** Adds dead jobs again, with all their attempts. Resolves to their number. */
+    retryDead(which: DeadJobSelection): Promise<number>;
+    /** Permanently deletes dead jobs. Resolves to their number. */
+    dropDead(which: DeadJobSelection): Promise<number>;
+    /** Adds a job again and again. It replaces the repeating job of this name, unless nothing differs. */
+    repeat(name: string, value: Value, options: RepeatOptions): Promise<void>;
+    /** Resolves to false if no repeating job has this name. */
+    stopRepeating(name: string, options?: SignalOption): Promise<boolean>;
+    /** Lists the repeating jobs. */
+    repeating(options?: SignalOption): AsyncGenerator<RepeatingJob, void, undefined>;
+}
+
+export interface JobOptions {
+    /** Another job with this ID is not added, for at least a day after this one was due. */
+    readonly id?: string;
+    /** Milliseconds from now. */
+    readonly delay?: number;
+    /** The job does not run before this time. */
+    readonly at?: Date | number;
+    readonly headers?: Readonly<Record<string, string | null>>;
+}
+
+export interface NewJob<Value> extends JobOptions {
+    readonly value: Value;
+}
+
+export interface Job<Value> {
+    /** The same in every attempt. */
+    readonly id: string;
+    readonly value: Value;
+    readonly headers: Readonly<Record<string, string | null>>;
+    /** 1 at first, and one more after each failure. */
+    readonly attempt: number;
+    /** Fires when the lease is lost, after which another worker may run the job. */
+    readonly signal: AbortSignal;
+    /**
+     * Starts an atomic write whose commit also finishes the job, so it takes effect once, however often the job is
+     * delivered. If the job is finished already, the commit rejects with INVALID_RECORD_STATE.
+     */
+    readonly atomic: () => AtomicWrite;
+}
+
 /** Collects writes that become visible together or not at all, as one Kafka transaction. */
 export interface AtomicWrite {
     /** Like `Topic.append`. Conditions refer to the state before this write; if one fails, nothing is written. */
@@ -257,6 +329,8 @@ export interface AtomicWrite {
     check<Value>(topic: ConnectionTopic<Value>, key: string, options: CheckOptions): this;
     /** Like `TopicPosition.save`, but the commit rejects with ConflictError if somebody else has moved the position. */
     save(position: TopicPosition, processed: RecordAddress | readonly RecordAddress[]): this;
+    /** Like `Queue.add`. A job whose ID is known is left out, and the rest is written. */
+    add<Value>(queue: Queue<Value>, value: NoInfer<Value>, options?: JobOptions): this;
     /** Resolves to the addresses of all appended records, in order, when the write is durable and visible. */
     commit(options?: SignalOption): Promise<RecordAddress[]>;
 }
@@ -264,6 +338,85 @@ export interface AtomicWrite {
 export interface CheckOptions extends PartitionOption {
     /** The offset of the key's latest record. Null means that `get` finds no record. */
     readonly ifLastOffset: number | null;
+}
+
+export interface WorkOptions {
+    /** How many jobs run at a time (default 1). */
+    readonly concurrency?: number;
+    /** A job that has failed so often is dead (default 5). */
+    readonly attempts?: number;
+    /** The wait after a failure (default "exponential", from one second). */
+    readonly backoff?: "exponential" | "fixed" | Backoff;
+    /** How many milliseconds `close` waits for running jobs before it gives them back (default 30,000). */
+    readonly closeTimeout?: number;
+    /** Closes the worker. */
+    readonly signal?: AbortSignal;
+}
+
+export interface Backoff {
+    /** "exponential" (default) doubles the wait after each failure. */
+    readonly type?: "exponential" | "fixed";
+    /** The first wait, in milliseconds (default 1,000). */
+    readonly delay?: number;
+    /** The longest wait (default one hour). */
+    readonly maxDelay?: number;
+}
+
+export interface QueueWorker extends AsyncDisposable {
+    /** Resolves when the worker has closed. Rejects if it cannot go on, as after the deletion of its queue. */
+    readonly closed: Promise<void>;
+    /** Takes no more jobs, and waits for the running ones, up to `closeTimeout`. */
+    close(): Promise<void>;
+}
+
+export interface QueueCounts {
+    readonly waiting: number;
+    /** Includes retries, and the next run of each repeating job. */
+    readonly delayed: number;
+    /** Includes the jobs that a busy worker has taken ahead. */
+    readonly running: number;
+    readonly dead: number;
+}
+
+interface DeadJobsOptions extends SignalOption {
+    readonly id?: string;
+    readonly limit?: number;
+}
+
+export interface DeadJob<Value> {
+    readonly id: string;
+    /** Undefined if it cannot be decoded. */
+    readonly value: Value | undefined;
+    /** The value as it is stored. */
+    readonly bytes: Uint8Array | null;
+    readonly headers: Readonly<Record<string, string | null>>;
+    readonly attempts: number;
+    /** The last error, with its stack. */
+    readonly error: string;
+    /** Milliseconds since 1970. */
+    readonly diedAt: number;
+}
+
+type DeadJobSelection = SignalOption & ({
+    readonly id: string;
+} | {
+    readonly all: true;
+});
+
+export interface RepeatOptions extends SignalOption {
+    /** Five fields, or six with the seconds first. */
+    readonly cron?: string;
+    /** For `cron`, such as "Europe/Berlin" (default "UTC"). */
+    readonly timezone?: string;
+    /** Milliseconds, instead of `cron`. The first run is after that time. */
+    readonly every?: number;
+    readonly headers?: Readonly<Record<string, string | null>>;
+}
+
+export interface RepeatingJob extends Pick<RepeatOptions, "cron" | "every" | "timezone"> {
+    readonly name: string;
+    /** When it is due, in milliseconds since 1970. */
+    readonly next: number;
 }
 
 export interface DatabaseBackupOptions {

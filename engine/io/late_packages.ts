@@ -1,6 +1,7 @@
 import type * as Zlib from "node:zlib";
 import type * as Lz4 from "lz4-napi";
 import type * as Aws4fetch from "aws4fetch";
+import type * as Croner from "croner";
 import type * as Re2js from "re2js";
 import type * as Snappy from "snappy";
 import { ErrorCode } from "../core/model/error_code.ts";
@@ -13,6 +14,7 @@ import { KafkaError } from "../core/model/errors.ts";
 
 let lz4Package: typeof Lz4 | null = null;
 let aws4fetchPackage: typeof Aws4fetch | null = null;
+let cronerPackage: typeof Croner | null = null;
 let re2jsPackage: typeof Re2js | null = null;
 let snappyPackage: typeof Snappy | null = null;
 let zlibModule: typeof Zlib | null = null;
@@ -23,6 +25,10 @@ export function lz4(): typeof Lz4 {
 
 export function aws4fetch(): typeof Aws4fetch {
   return (aws4fetchPackage ??= require("aws4fetch") as typeof Aws4fetch);
+}
+
+export function croner(): typeof Croner {
+  return (cronerPackage ??= require("croner") as typeof Croner);
 }
 
 export function re2js(): typeof Re2js {

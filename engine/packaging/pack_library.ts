@@ -33,7 +33,8 @@ try {
   await bundleInPlaceOfSources(join(stage, "prebuilt"));
   const generated = {
     "engine/embed/entry.ts": `export { ${Object.keys(api).join(", ")} } from "../../prebuilt/${PLAIN_FIRST_FILE}";\n`,
-    "engine/embed/testing/entry.ts": `export { testBroker } from "../../../prebuilt/${PLAIN_FIRST_FILE}";\n`,
+    "engine/embed/testing/entry.ts":
+      "export { testBroker, testDatabase } from " + `"../../../prebuilt/${PLAIN_FIRST_FILE}";\n`,
     "package.json": `${JSON.stringify(libraryManifest(), null, 2)}\n`,
   };
   for (const [path, text] of Object.entries(generated)) writeFileSync(join(stage, path), text);

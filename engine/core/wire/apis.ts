@@ -143,6 +143,7 @@ export const OWN_APIS: readonly Api[] = [
   api(1004, "KeyLookup", "0", "0+", BROKER, () => require("./api/1004_key_lookup.ts")),
   api(1005, "DatabaseWrite", "0", "0+", BROKER, () => require("./api/1005_database_write.ts")),
   api(1006, "MaintainPartition", "0", "0+", BROKER, () => require("./api/1006_maintain_partition.ts")),
+  api(1007, "DescribeQueue", "0", "0+", BROKER, () => require("./api/1007_describe_queue.ts")),
 ];
 
 const byKey: (Api | undefined)[] = [];

@@ -4,20 +4,28 @@ import type {
   AtomicWrite,
   CheckOptions,
   ConditionOptions,
+  JobOptions,
   NewRecord,
   RecordAddress,
   SignalOption,
   TopicPosition,
 } from "./api.ts";
-import type { Condition, KeyDeletion, PlacedRecord, Save } from "./backend.ts";
+import type { Condition, KeyDeletion, PlacedRecord, PlannedWrite, Save } from "./backend.ts";
 import { StoredPosition } from "./position.ts";
+import { JOB_OPTIONS, planJob, writeWithJobs } from "./queue/add_jobs.ts";
+import type { PlannedJob } from "./queue/add_jobs.ts";
+import { queueBehind } from "./queue/queue_topics.ts";
 import { SIGNAL_OPTION } from "./session.ts";
 import type { Session } from "./session.ts";
 import { TopicHandle } from "./topic.ts";
 import type { TopicPartitions } from "./topic_partitions.ts";
 
+type Commit = (write: PlannedWrite, options: SignalOption) => Promise<RecordAddress[]>;
+
 export class AtomicBuilder implements AtomicWrite {
   readonly #session: Session;
+  readonly #commit: Commit;
+  readonly #jobs: PlannedJob[] = [];
   readonly #records: PlacedRecord[] = [];
   readonly #deletions: KeyDeletion[] = [];
   readonly #conditions: Condition[] = [];
@@ -25,8 +33,9 @@ export class AtomicBuilder implements AtomicWrite {
   /** Why this builder cannot be used any more. */
   #spent: string | null = null;
 
-  constructor(session: Session) {
+  constructor(session: Session, commit: Commit = (write, options) => session.write(() => write, options)) {
     this.#session = session;
+    this.#commit = commit;
   }
 
   append(
@@ -55,13 +64,33 @@ export class AtomicBuilder implements AtomicWrite {
     });
   }
 
+  add(handle: unknown, value: unknown, options: JobOptions = {}): this {
+    return this.#add(() => {
+      const queue = queueBehind(handle);
+      this.#requireOwn(queue.topics.jobs);
+      requireKnown(options, JOB_OPTIONS);
+      this.#jobs.push(planJob(queue, value, options));
+    });
+  }
+
   commit(options: SignalOption = {}): Promise<RecordAddress[]> {
-    return this.#session.write(() => {
+    return Promise.try(() => {
+      this.#session.requireOpen();
+      this.#session.backend.requireWritable();
       this.#requireUsable();
       requireKnown(options, SIGNAL_OPTION);
       this.#spent = "commit was already called";
-      return { records: this.#records, conditions: this.#conditions, saves: this.#saves, deletions: this.#deletions };
-    }, options);
+      const write = {
+        records: this.#records,
+        conditions: this.#conditions,
+        saves: this.#saves,
+        deletions: this.#deletions,
+      };
+      if (this.#jobs.length === 0) return this.#commit(write, options);
+      return writeWithJobs(write, this.#jobs, (whole) => this.#commit(whole, options)).then(
+        ({ addresses }) => addresses,
+      );
+    });
   }
 
   /** After an error the write is incomplete, so it must never be committed. */

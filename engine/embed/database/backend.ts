@@ -12,6 +12,7 @@ import type { Stop } from "../../io/async/wait.ts";
 import type { Cancel } from "../../io/clock.ts";
 import type { Soon } from "../../io/disk.ts";
 import type { DatabaseBackup, DatabaseBackupOptions } from "./api.ts";
+import type { Link } from "./remote/link.ts";
 
 /** Each database handle has its own. */
 export interface Backend {
@@ -22,6 +23,10 @@ export interface Backend {
   readonly isLocal: boolean;
   /** Throws UsageError. */
   requireWritable(): void;
+  /** Throws if the database cannot have job queues. */
+  requireQueues(): void;
+  /** To the broker that has the database's share groups. */
+  link(): Promise<Link>;
   openTopic(name: string, wish: TopicWish): Promise<BackendTopic>;
   topicNames(): Soon<Iterable<string>>;
   deleteTopic(name: string): Promise<boolean>;

@@ -27,7 +27,10 @@ export async function open(dir: string, options: DatabaseOptions): Promise<Datab
   requireFlag("readOnly", options.readOnly);
   if (options.readOnly === true) return openReadOnly(dir, options);
   prepareRuntime({ writes: { dir }, listens: false });
-  const machine = systemMachine(options.logger);
+  return openOn(dir, options, systemMachine(options.logger));
+}
+
+export async function openOn(dir: string, options: DatabaseOptions, machine: Machine): Promise<Database> {
   const store = await openDatabaseStore({ ...options, dir }, machine);
   return databaseOn(store, machine, setsRetention(options.properties) ? {} : KEEP_RECORDS);
 }

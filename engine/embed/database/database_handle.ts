@@ -7,13 +7,15 @@ import type { Database, DatabaseBackup, DatabaseBackupOptions, SignalOption, Top
 import { requireCount } from "./arguments.ts";
 import { AtomicBuilder } from "./atomic_write.ts";
 import type { Backend } from "./backend.ts";
+import type * as Queues from "./queue/queue.ts";
 import { codecOf } from "./record_format.ts";
 import type { AnyCodec } from "./record_format.ts";
 import { Session } from "./session.ts";
 import { TopicHandle } from "./topic.ts";
-import { TopicPartitions } from "./topic_partitions.ts";
+import { openPartitions } from "./topic_partitions.ts";
 
 const TOPIC_OPTIONS = { values: null, partitions: null, config: null, signal: null };
+const QUEUE_OPTIONS = { values: null, partitions: null, signal: null };
 
 /** Unless the backend is local, the result is only a Connection. */
 export function handleOf(backend: Backend): Database {
@@ -35,15 +37,7 @@ class DatabaseHandle {
       requireOwnName(name);
       requireCount("partitions", partitions, 1);
       const [codec, configs] = [codecOf(values), config === undefined ? null : configTexts(config ?? {})];
-      const verify = (count: number): void => {
-        if (count === (partitions ?? count)) return;
-        const why = "another count would route keys to other partitions";
-        throw new UsageError(
-          `topic ${name} exists with partitions: ${count}, and ${why}: give ${count}, or leave it out`,
-        );
-      };
-      const stored = await this.#session.backend.openTopic(name, { partitionCount: partitions ?? 1, configs, verify });
-      return new TopicHandle(new TopicPartitions(this.#session, stored), codec);
+      return new TopicHandle(await openPartitions(this.#session, name, partitions, configs), codec);
     };
     return this.#session.run(open, options, TOPIC_OPTIONS);
   }
@@ -64,6 +58,14 @@ class DatabaseHandle {
     }, options);
   }
 
+  queue(name: string, options: Queues.AnyQueueOptions = {}): Promise<Queues.QueueHandle> {
+    return this.#session.run(() => queues().openQueue(this.#session, name, options), options, QUEUE_OPTIONS);
+  }
+
+  deleteQueue(name: string, options?: SignalOption): Promise<boolean> {
+    return this.#session.run(() => queues().deleteQueue(this.#session, name), options);
+  }
+
   atomic(): AtomicBuilder {
     this.#session.requireOpen();
     return new AtomicBuilder(this.#session);
@@ -80,6 +82,11 @@ class DatabaseHandle {
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
+}
+
+/** Programs without a queue start without this code. */
+function queues(): typeof Queues {
+  return require("./queue/queue.ts") as typeof Queues;
 }
 
 function isReserved(name: string): boolean {

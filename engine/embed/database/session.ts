@@ -16,6 +16,7 @@ export const SIGNAL_OPTION = { signal: null };
 export class Session {
   readonly backend: Backend;
   readonly #lifetime: Lifetime;
+  readonly #preludes = new Set<() => Promise<void>>();
   #pendingCount = 0;
   #onIdle: (() => void) | null = null;
   #closing: Promise<void> | null = null;
@@ -41,6 +42,12 @@ export class Session {
 
   onClose(action: () => void): Cancel {
     return this.#lifetime.onStop(action);
+  }
+
+  /** `close` waits for `prelude`, during which the database still works. */
+  beforeClose(prelude: () => Promise<void>): Cancel {
+    this.#preludes.add(prelude);
+    return () => void this.#preludes.delete(prelude);
   }
 
   /** Never throws synchronously. `plan` validates the options. */
@@ -77,6 +84,7 @@ export class Session {
   }
 
   async #close(): Promise<void> {
+    while (this.#preludes.size > 0) await Promise.all(Array.from(this.#preludes, (prelude) => prelude()));
     this.#lifetime.stop();
     const idle =
       this.#pendingCount === 0 ? Promise.resolve() : new Promise<void>((resolve) => (this.#onIdle = resolve));

@@ -3,7 +3,7 @@ import { UsageError } from "../../core/model/errors.ts";
 import type { KeyHolder } from "../../database/key_lookup.ts";
 import type { SearchKey } from "../../database/keys/index_part.ts";
 import type { Stop } from "../../io/async/wait.ts";
-import type { BackendTopic, Target } from "./backend.ts";
+import type { BackendTopic, Target, TopicWish } from "./backend.ts";
 import type { Session } from "./session.ts";
 
 /** The partitions of one topic as the metadata has them now, and the routing of keys to them. */
@@ -57,6 +57,22 @@ export class TopicPartitions {
   nextWithoutKey(index: number | undefined): Target {
     return this.at(index ?? this.#nextWithoutKey++ % this.all.length);
   }
+}
+
+/** Creates the topic if it does not exist. */
+export async function openPartitions(
+  session: Session,
+  name: string,
+  partitions: number | undefined,
+  configs: TopicWish["configs"],
+): Promise<TopicPartitions> {
+  const verify = (count: number): void => {
+    if (count === (partitions ?? count)) return;
+    const why = "another count would route keys to other partitions";
+    throw new UsageError(`topic ${name} exists with partitions: ${count}, and ${why}: give ${count}, or leave it out`);
+  };
+  const stored = await session.backend.openTopic(name, { partitionCount: partitions ?? 1, configs, verify });
+  return new TopicPartitions(session, stored);
 }
 
 /** The partitions that have a committed record of the key, including any that the search itself finds to be new. */

@@ -1,6 +1,7 @@
 import type { ConfigValues } from "../../database/options.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { ErrorCode } from "../../core/model/error_code.ts";
+import type { ConnectOptions, Connection, Database } from "../database/api.ts";
 
 export interface TestBrokerOptions {
   readonly topics?: TestTopics;
@@ -95,6 +96,14 @@ export interface TestClock {
   advance(ms: number): Promise<void>;
 }
 
+export type TestDatabaseOptions = Pick<TestBrokerOptions, "logger" | "now" | "properties">;
+
+/** A database without a broker, with data that goes when it is closed. */
+export interface TestDatabase extends Database {
+  /** Drives delays, backoffs, leases and retention. */
+  readonly clock: TestClock;
+}
+
 /** Brokers in this process, with data that goes when they are closed. */
 export interface TestBroker extends AsyncDisposable {
   /** "127.0.0.1:PORT" of each broker, in the order of their ids. */
@@ -108,6 +117,8 @@ export interface TestBroker extends AsyncDisposable {
   readonly clock: TestClock;
   /** Faults that still wait for their request. */
   readonly pendingFaults: number;
+  /** Like `connect`, but the connection's jobs and records go by `clock`. Close it before the brokers. */
+  connect(options?: ConnectOptions): Promise<Connection>;
   createTopics(topics: TestTopics): Promise<void>;
   /** Appends without a client. Faults of requests do not meet it. */
   produce(topic: string, records: readonly TestRecord[]): Promise<void>;

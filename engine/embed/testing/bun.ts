@@ -2,4 +2,4 @@
 import { prebuiltEngine } from "../bun_bundle.ts";
 import type * as Sources from "./entry.ts";
 
-export const { testBroker } = (prebuiltEngine() ?? require("./entry.ts")) as typeof Sources;
+export const { testBroker, testDatabase } = (prebuiltEngine() ?? require("./entry.ts")) as typeof Sources;

@@ -21,3 +21,4 @@ export {
 } from "../entry.ts";
 
 export const testBroker: typeof kit.testBroker = acrossJestFiles(kit.testBroker);
+export const { testDatabase } = kit;

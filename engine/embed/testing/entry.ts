@@ -5,7 +5,7 @@
 import { version } from "../../../package.json";
 import "../entry.ts";
 import type * as Api from "./index.ts";
-import type { TestBroker, TestBrokerOptions } from "./index.ts";
+import type { TestBroker, TestBrokerOptions, TestDatabase, TestDatabaseOptions } from "./index.ts";
 
 interface Loads {
   /** Loads the test kit of the running engine. After a reload, a bundle holds a second copy of both. */
@@ -36,4 +36,8 @@ export function testBroker(options?: TestBrokerOptions): Promise<TestBroker> {
   holder.catch(() => {}); // the caller gets the error
   loads.byPort.set(port, { load, broker: holder });
   return broker;
+}
+
+export function testDatabase(options?: TestDatabaseOptions): Promise<TestDatabase> {
+  return loads.api().testDatabase(options);
 }

@@ -8,6 +8,8 @@ export type {
   TestBroker,
   TestBrokerOptions,
   TestClock,
+  TestDatabase,
+  TestDatabaseOptions,
   TestRecord,
   TestTopic,
   TestTopics,
@@ -16,3 +18,4 @@ export type {
   WaitOptions,
 } from "./api.ts";
 export { testBroker } from "./test_broker.ts";
+export { testDatabase } from "./test_database.ts";

@@ -1,5 +1,7 @@
 import { prepareRuntime } from "../../io/runtime/prepare.ts";
 import { requireBun } from "../bun_version.ts";
+import type { ConnectOptions, Connection } from "../database/api.ts";
+import type * as Connections from "../database/remote/connection.ts";
 import { systemMachine } from "../machine.ts";
 import { requireKnown, requireOneOf } from "../../database/options.ts";
 import { ignore } from "../../io/async/wait.ts";
@@ -22,7 +24,7 @@ import { committedOffset } from "./committed_offset.ts";
 import { elect } from "./elect.ts";
 import { placedRecords, wantedTopics } from "./literals.ts";
 import type { PlacedRecord, WantedTopic } from "./literals.ts";
-import { MovedClock } from "./moved_clock.ts";
+import { MovedClock, startTimeOf } from "./moved_clock.ts";
 import { recordsIn } from "./read_records.ts";
 import { RequestFaults } from "./request_faults.ts";
 import { SlowSyncs } from "./slow_syncs.ts";
@@ -37,8 +39,6 @@ import { keepingAlive } from "../../io/keep_alive.ts";
 const OPTIONS = { topics: null, brokers: null, port: null, registry: null, now: null, properties: null, logger: null };
 const RECORDS_OPTIONS = { isolation: null, encoding: null };
 const BROKERS_MAX = 9;
-/** The end of the year 9999. */
-const TIME_MS_MAX = 253_402_300_799_999;
 /** Polls are at least 1 ms apart. The limit only prevents a hang. */
 const POLLS_MAX = 60_000;
 
@@ -66,7 +66,10 @@ export async function testBroker(options: TestBrokerOptions = {}): Promise<TestB
 }
 
 class Kit implements TestBroker {
-  readonly clock: TestClock = { now: () => this.#clock.wallMs(), advance: (ms) => this.#advance(ms) };
+  readonly clock: TestClock = {
+    now: () => this.#clock.wallMs(),
+    advance: (ms) => this.#clock.advance(ms, this.#isReplicating),
+  };
   readonly #clock: MovedClock;
   readonly #faults = new RequestFaults();
   readonly #syncs: SlowSyncs;
@@ -80,11 +83,8 @@ class Kit implements TestBroker {
   #closing: Promise<void> | null = null;
 
   constructor({ logger, now, properties = {} }: TestBrokerOptions) {
-    // A Date from another realm fails `instanceof`.
-    const isDate = Object.prototype.toString.call(now) === "[object Date]";
-    const startMs = (this.#startMs = isDate ? Number(now) : (now as number | undefined));
-    requireWhole("now", startMs ?? 0, 0, TIME_MS_MAX);
-    this.#clock = new MovedClock(startMs);
+    this.#startMs = startTimeOf(now);
+    this.#clock = new MovedClock(this.#startMs);
     this.#syncs = new SlowSyncs(this.#clock);
     const machine = { ...systemMachine(logger), clock: this.#clock };
     this.#nodes = new TestNodes({ machine, properties, apis: this.#faults.apis, syncs: this.#syncs });
@@ -125,6 +125,12 @@ class Kit implements TestBroker {
     return this.#faults.count;
   }
 
+  async connect(options: ConnectOptions = {}): Promise<Connection> {
+    this.#requireOpen();
+    const { open } = require("../database/remote/connection.ts") as typeof Connections;
+    return open(`kafka://${this.bootstrapServers}`, options, this.#clock);
+  }
+
   async createTopics(topics: TestTopics): Promise<void> {
     this.#requireOpen();
     await this.#create(wantedTopics(topics, this.#nodes.ports.length));
@@ -149,7 +155,7 @@ class Kit implements TestBroker {
   async records(topic: string, options: RecordsOptions = {}): Promise<ReadRecord[]> {
     requireKnown(options, RECORDS_OPTIONS);
     const how = withDefaults(options);
-    await this.#settled(); // a commit is acknowledged before its markers are written
+    await this.#clock.settled(this.#isReplicating); // a commit is acknowledged before its markers are written
     return this.#read(topic, how);
   }
 
@@ -327,19 +333,10 @@ class Kit implements TestBroker {
     return this.close();
   }
 
-  async #advance(ms: number): Promise<void> {
-    requireWhole("ms", ms, 0, TIME_MS_MAX - this.#clock.wallMs());
-    await this.#settled(); // a running maintenance pass would not restart
-    this.#clock.leap(ms);
-    await this.#settled();
-  }
-
-  #settled(): Promise<void> {
+  readonly #isReplicating = (): boolean => {
     const lags = (one: Partition) => one.isLed && one.highWatermark < one.log.logEndOffset;
-    return this.#clock.settled(
-      () => !this.#syncs.isSlow && this.#stores.some(({ partitions }) => [...partitions.opened()].some(lags)),
-    );
-  }
+    return !this.#syncs.isSlow && this.#stores.some(({ partitions }) => [...partitions.opened()].some(lags));
+  };
 
   #requireOpen(): void {
     if (this.#closing !== null) throw new UsageError("the test broker is closed");

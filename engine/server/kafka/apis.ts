@@ -114,6 +114,7 @@ export const OWN_SERVED_APIS: readonly ServedApi[] = [
   { ...lazy("KeyLookup", () => require("./handlers/database.ts")), isPipelined: true },
   { ...lazy("DatabaseWrite", () => require("./handlers/database.ts")), isPipelined: true },
   lazy("MaintainPartition", () => require("./handlers/database.ts")),
+  lazy("DescribeQueue", () => require("./handlers/describe_queue.ts")),
 ];
 
 /** `load` gives the module that exports the handler. */

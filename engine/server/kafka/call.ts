@@ -231,6 +231,7 @@ export class Call<S extends NodeServices = Services> implements Exchange {
   /** Set by a handler that waits: answer now with what there is; and: the client is gone, let go. */
   onHurry: (() => void) | null = null;
   onAbandoned: (() => void) | null = null;
+  givesWay = false;
   expiry: Expiry | null = null;
   /** What the client is told to wait, in milliseconds. */
   throttleMs = 0;

@@ -474,7 +474,11 @@ export abstract class Connection<Call extends Exchange = Exchange>
     while (takesRequests(this.#stage) && this.#mayTakeUp()) {
       this.#held ??= this.#nextFrame();
       const frame = this.#held;
-      if (frame === null || !this.#isTurnOf(frame)) break;
+      if (frame === null) break;
+      if (!this.#isTurnOf(frame)) {
+        if (this.#calls.at(-1)?.givesWay === true) this.hurry();
+        break;
+      }
       const asksClock = this.#isBarrier || taken % REQUESTS_PER_CLOCK_CHECK === 0;
       if (asksClock && clock.monotonicMs() > turnEndsAt) {
         this.#planTurn();

@@ -24,6 +24,8 @@ export interface Exchange {
   streamAt: number;
   /** Makes a parked handler respond immediately with the data that it has. */
   readonly onHurry: (() => void) | null;
+  /** Another request that has to wait for this one hurries it. */
+  readonly givesWay?: boolean;
   /** The connection has closed. */
   readonly onAbandoned: (() => void) | null;
   readonly expiry?: Expiry | null;

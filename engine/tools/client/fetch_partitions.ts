@@ -137,6 +137,12 @@ async function bytesOf(
   return { bytes, aborted, isThrottled, startOffset: logStartOffset, stableOffset: lastStableOffset, highWatermark };
 }
 
+/** For the records of a ShareFetch, whose acquired ranges leave out what was aborted. */
+export function shareRunOf(wish: FetchWish, bytes: Uint8Array, crc32c: Crc32c): FetchedRun | KafkaError {
+  const offsets = { startOffset: -1, stableOffset: -1, highWatermark: -1 };
+  return runOf(wish, { ...offsets, bytes, aborted: new AbortedProducers([]), isThrottled: false }, crc32c);
+}
+
 function runOf(wish: FetchWish, fetched: FetchedBytes, crc32c: Crc32c): FetchedRun | KafkaError {
   const { aborted, bytes } = fetched;
   const [spans, gaps] = [[] as BatchSpan[], [] as { from: number; to: number }[]];

@@ -180,5 +180,5 @@ test("a disk too full for the checkpoint deletes the segments that were copied",
     kind === "write" && path.includes("log-start-offset-checkpoint") ? "ENOSPC" : "go";
   node.store!.partitions.find("t", 0)!.deleteRecordsBefore(30 as never);
   harness.until(() => firstOnDisk(harness) > 0);
-  expect(harness.log.tiering.persistedStart).toBe(0);
+  expect(harness.log.tiering.persistedStart).toBe(0 as never);
 });

@@ -1,4 +1,4 @@
-/** Runs the event-sourced service and the outbox of docs/develop/embedding.md under kill -9. */
+/** Runs the event-sourced service and the outbox of the manual under kill -9. */
 import { afterAll, expect, test } from "bun:test";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +12,8 @@ const folder = makeClone();
 const cwd = join(folder, "program");
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-const [bank, outbox] = blocksOf(readPage("docs/develop/embedding.md"), "js");
+const [bank] = blocksOf(readPage("docs/develop/embedding.md"), "js");
+const [outbox] = blocksOf(readPage("docs/develop/job-queue.md"), "js");
 writeFileSync(join(cwd, "bank.mjs"), bank!.text);
 writeFileSync(join(cwd, "outbox.mjs"), outbox!.text);
 
@@ -76,16 +77,13 @@ if (round === "check") {
 test(
   "exactly the stored orders are announced",
   async () => {
-    const { acknowledged, result: stored } = await underKills<string[]>(`${PRELUDE}
-import { db, orders, placeOrder, relay } from "./outbox.mjs";
-const relaying = relay(({ key }) => {
-  appendFileSync("delivered.txt", key + "\\n");
-  if (key === "last") stop.abort();
-}, stop.signal);
+    const { acknowledged, result } = await underKills<{ key: string; value: { status?: string } }[]>(`${PRELUDE}
+import { db, orders, outbox, placeOrder, relay } from "./outbox.mjs";
+await relay((_, { order }) => appendFileSync("delivered.txt", order + "\\n"));
 if (round === "check") {
   await placeOrder("last", {});
-  await relaying;
-  console.log(JSON.stringify(await Array.fromAsync(orders.read(), ({ key }) => key)));
+  await until(async () => Object.values(await outbox.counts()).every((count) => count === 0));
+  console.log(JSON.stringify(await Array.fromAsync(orders.read())));
   await db.close();
 } else {
   await Promise.all([0, 1, 2].map(async (writer) => {
@@ -96,6 +94,9 @@ if (round === "check") {
     }
   }));
 }`);
+    const keysOf = (status?: string) => result.filter(({ value }) => value.status === status).map(({ key }) => key);
+    const stored = keysOf();
+    expect(keysOf("announced").sort()).toEqual(stored.toSorted());
     expect(stored).toEqual(expect.arrayContaining(acknowledged));
     expect([...new Set(readFileSync(join(cwd, "delivered.txt"), "utf8").trim().split("\n"))]).toEqual(stored);
   },

@@ -79,7 +79,7 @@ const TASKS = [
   ["securing a cluster", "docs/operate/security.md", "securing-a-cluster"],
   ["replacing a node", "docs/operate/change-nodes.md", "replace-a-node"],
   ["restoring a backup", "docs/operate/backup-and-restore.md", "walkthrough"],
-  ["embedding a queue", "docs/develop/embedding.md", "a-job-queue"],
+  ["embedding a queue", "docs/develop/job-queue.md", "run-background-jobs"],
   ["upgrading", "docs/operate/upgrade.md", "rolling-restarts-and-upgrades"],
   ["creating a cluster", "docs/operate/create-a-cluster.md", "grow-from-one-node"],
   ["migrating from Kafka", "docs/start/migrate-from-kafka.md", "replace-a-cluster-in-place"],

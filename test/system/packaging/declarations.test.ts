@@ -13,7 +13,7 @@ test("the .d.ts files are what the sources declare: else run `bun test/system/pa
 });
 
 test("the bundles export all that the library does", () => {
-  expect(Object.keys(bundled).sort()).toEqual([...Object.keys(library), "testBroker"].sort());
+  expect(Object.keys(bundled).sort()).toEqual([...Object.keys(library), "testBroker", "testDatabase"].sort());
 });
 
 test("they need no other types than those of a browser", () => {

@@ -15,7 +15,7 @@ import {
   parseConfigValue,
 } from "../../../core/config/config_definition.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
-import { describedGroupConfigs } from "./group_configs.ts";
+import { describedGroupConfigs, queueDefault } from "./group_configs.ts";
 import { topicNameInvalidReason } from "../../../core/model/topic_name.ts";
 import type { TopicConfigDefinition } from "../../../core/config/topic_config.ts";
 import { TOPIC_CONFIGS } from "../../../core/config/topic_config.ts";
@@ -104,7 +104,7 @@ function describeValues(
       return describeClientMetrics(image.configs(resourceType, resourceName));
     case ConfigResourceType.GROUP:
       if (resourceName === "") throw invalid("The group name must not be empty.");
-      return describeGroup(config, image.configs(resourceType, resourceName));
+      return describeGroup(config, resourceName, image.configs(resourceType, resourceName));
     default:
       throw invalid(`Unsupported resource type: ${resourceType}`);
   }
@@ -215,11 +215,12 @@ function describeUnknown(name: string, synonyms: readonly ConfigSynonym[]): Desc
 }
 
 /** A group's own values, and where it has none the broker's (KIP-848, KIP-932). */
-function describeGroup(config: BrokerConfig, own: ReadonlyMap<string, string>): DescribedConfig[] {
+function describeGroup(config: BrokerConfig, groupId: string, own: ReadonlyMap<string, string>): DescribedConfig[] {
   return describedGroupConfigs(config, own).map((definition) => {
     const { name, brokerDefault, fallback } = definition;
-    const inherited = brokerDefault === null
-      ? [{ name, value: fallback!, source: ConfigSource.DEFAULT }]
+    const ofQueue = queueDefault(groupId, name)?.toString();
+    const inherited = brokerDefault === null || ofQueue !== undefined
+      ? [{ name, value: ofQueue ?? fallback!, source: ConfigSource.DEFAULT }]
       : synonymValues(config, brokerDefault);
     const value = own.get(name);
     const synonyms = value === undefined

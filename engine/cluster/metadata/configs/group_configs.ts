@@ -4,6 +4,7 @@ import type { NumberConfigName } from "../../../core/config/broker_config_table.
 import { parseConfigValue } from "../../../core/config/config_definition.ts";
 import type { ConfigValue } from "../../../core/config/config_definition.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
+import { queueOf } from "../../../core/model/queue_names.ts";
 import { ALL_GROUP_CONFIGS, GROUP_CONFIGS, GROUP_KINDS } from "../../../core/config/group_config.ts";
 import type {
   GroupConfigDefinition,
@@ -22,6 +23,23 @@ type GroupKind = (typeof GROUP_KINDS)[number];
 
 const KIND_OF_TIME = /^(\w+)\.(session\.timeout|heartbeat\.interval)\.ms$/;
 
+/**
+ * They replace the broker's defaults and ignore its bounds, so a job queue needs no set-up. It has no delivery limit,
+ * at which the broker would drop a job: workers keep such a job as dead.
+ */
+const QUEUE_DEFAULTS: ReadonlyMap<string, ConfigValue> = new Map<string, ConfigValue>([
+  ["share.auto.offset.reset", "earliest"],
+  ["share.isolation.level", "read_committed"],
+  ["share.delivery.count.limit", 2 ** 31 - 1],
+  ["share.partition.max.record.locks", 10_000],
+  ["share.record.lock.duration.ms", 15_000],
+]);
+
+/** Undefined if the group has the broker's default. */
+export function queueDefault(groupId: string, name: string): ConfigValue | undefined {
+  return queueOf(groupId) === null ? undefined : QUEUE_DEFAULTS.get(name);
+}
+
 /** What is in force for one group: its own value within the broker's bounds, else the broker's default. */
 export interface GroupConfig {
   number(name: GroupNumberName): number;
@@ -37,7 +55,9 @@ export interface GroupConfig {
  */
 export function groupConfig(image: MetadataImage, config: BrokerConfig, groupId: string): GroupConfig {
   const own = image.configs(ConfigResourceType.GROUP, groupId);
-  const value = (name: string) => effectiveValue(config, own, ALL_GROUP_CONFIGS.get(name)!);
+  const value = (name: string) =>
+    (own.has(name) ? undefined : queueDefault(groupId, name)) ??
+    effectiveValue(config, own, ALL_GROUP_CONFIGS.get(name)!);
   return {
     number: (name) => value(name) as number,
     text: (name) => value(name) as string,

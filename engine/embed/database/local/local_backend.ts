@@ -5,6 +5,7 @@ import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError, UsageError } from "../../../core/model/errors.ts";
 import type { Engine } from "../../../database/engine.ts";
 import type { Machine } from "../../../database/machine.ts";
+import { closedError } from "../../../database/open_partition.ts";
 import type { OpenPartition } from "../../../database/open_partition.ts";
 import { configTexts } from "../../../database/options.ts";
 import type { ConfigValues } from "../../../database/options.ts";
@@ -19,9 +20,12 @@ import { EndOffsetCondition, LastOffsetCondition } from "../../../database/write
 import type { PartitionCondition } from "../../../database/writes/conditions.ts";
 import type { Deletion, PositionSave } from "../../../database/writes/write.ts";
 import { Lifetime } from "../../../io/async/lifetime.ts";
+import { ignore } from "../../../io/async/wait.ts";
 import type { DatabaseBackup, DatabaseBackupOptions } from "../api.ts";
 import type { Backend, Condition, KeyDeletion, PlannedWrite, Save, Target, TopicWish } from "../backend.ts";
 import type * as Backup from "../backup.ts";
+import type { Link } from "../remote/link.ts";
+import type * as LocalServers from "./local_server.ts";
 import { LocalTarget } from "./local_target.ts";
 import { LocalTopic, sourceOf } from "./local_topic.ts";
 import type { LocalTopicContext } from "./local_topic.ts";
@@ -35,6 +39,7 @@ export class LocalBackend implements Backend, LocalTopicContext {
   readonly lifetime: Lifetime;
   readonly #newTopicConfig: ConfigValues;
   readonly #targets = new WeakMap<OpenPartition, LocalTarget>();
+  #server: Promise<LocalServers.LocalServer> | null = null;
 
   constructor(engine: Engine, newTopicConfig: ConfigValues) {
     this.engine = this.identity = engine;
@@ -50,6 +55,16 @@ export class LocalBackend implements Backend, LocalTopicContext {
 
   requireWritable(): void {
     void this.owner;
+  }
+
+  requireQueues(): void {
+    this.requireWritable();
+  }
+
+  async link(): Promise<Link> {
+    if (this.lifetime.isStopped) throw closedError();
+    this.#server ??= (require("./local_server.ts") as typeof LocalServers).startLocalServer(this.owner);
+    return (await this.#server).link;
   }
 
   targetOf(source: OpenPartition): LocalTarget {
@@ -97,7 +112,8 @@ export class LocalBackend implements Backend, LocalTopicContext {
 
   close(pending: Promise<void>): Promise<void> {
     this.lifetime.stop();
-    return this.engine.release(pending);
+    const stopServer = (): Promise<void> => this.#server!.then((server) => server.stop(), ignore);
+    return this.engine.release(this.#server === null ? pending : pending.then(stopServer));
   }
 }
 

@@ -6,6 +6,7 @@ import { KafkaError, UsageError } from "../../../core/model/errors.ts";
 import type { Machine } from "../../../database/machine.ts";
 import { configTexts, requireKnown } from "../../../database/options.ts";
 import { ignore, untilAborted } from "../../../io/async/wait.ts";
+import type { Clock } from "../../../io/clock.ts";
 import { keepingAlive } from "../../../io/keep_alive.ts";
 import { prepareRuntime } from "../../../io/runtime/prepare.ts";
 import { systemMachine } from "../../machine.ts";
@@ -13,26 +14,27 @@ import type { ConnectOptions, Connection } from "../api.ts";
 import { requireCount, requireDirectory } from "../arguments.ts";
 import { handleOf } from "../database_handle.ts";
 import { liveSignal } from "../session.ts";
-import { RemoteBackend } from "./remote_backend.ts";
+import { DEFAULT_SETTINGS, RemoteBackend } from "./remote_backend.ts";
 import type { RemoteSettings } from "./remote_backend.ts";
 import { isServerUrl, serverOf } from "./server_url.ts";
 import { SharedDirectory } from "./shared_directory.ts";
 
 const OPTIONS = { timeout: null, compression: null, properties: null, logger: null, signal: null };
-const TIMEOUT_MS = 60_000;
 /** A mistyped URL, or the addresses that other Kafka clients take. They must not become a local directory. */
 const ADDRESS = /kafka(?:\+tls)?:|^[^/\\]*:\d+(?:[,?/"'\s]|$)/i;
 /** It does not quote the target, which may have a password. */
 const NO_PATH = "this looks like a server: write kafka://HOST:PORT, without quotes or spaces. A path can begin with ./";
 
-export async function open(target: string, options: ConnectOptions): Promise<Connection> {
+/** The test kit gives the `clock` of its brokers. */
+export async function open(target: string, options: ConnectOptions, clock?: Clock): Promise<Connection> {
   requireKnown(options, OPTIONS);
-  const { compression = "none", logger, properties, timeout: timeoutMs = TIMEOUT_MS } = options;
+  const { compression = "none", logger, properties, timeout: timeoutMs = DEFAULT_SETTINGS.timeoutMs } = options;
   if (timeoutMs !== Infinity) requireCount("timeout", timeoutMs, 1);
   const codec = parseCodec(compression);
   if (codec === null) throw new UsageError('compression: give "none", "gzip", "snappy", "lz4" or "zstd"');
-  const [signal, machine] = [liveSignal(options.signal), systemMachine(logger)];
-  const settings = { clientId: "millrace", codec, timeoutMs };
+  const signal = liveSignal(options.signal);
+  const machine = { ...systemMachine(logger), ...(clock && { clock }) };
+  const settings = { ...DEFAULT_SETTINGS, codec, timeoutMs };
   const isUrl = typeof target === "string" && isServerUrl(target);
   if (!isUrl && properties !== undefined) {
     throw new UsageError("properties are for a URL: every process that shares a directory has the same settings");

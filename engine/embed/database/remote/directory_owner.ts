@@ -5,14 +5,11 @@ import type { Cancel } from "../../../io/clock.ts";
 import { DirectoryNet } from "../../../io/runtime/directory_socket.ts";
 import { systemPlatform } from "../../../io/runtime/system_platform.ts";
 import type { Node } from "../../../node/node.ts";
-import { startNode } from "../../../node/start_node.ts";
 import { LOCK_FILE } from "../../../storage/log/directory_names.ts";
 import { keepingRecords } from "../../default_retention.ts";
-import { configOf } from "../../machine.ts";
 import { openDatabaseStore, retainEngine } from "../database.ts";
+import { startNodeOn } from "../private_node.ts";
 
-/** DirectoryNet ignores the address. */
-const LISTENER = { listeners: "PLAINTEXT://127.0.0.1:0" };
 const SOCKET_CHECK_MS = 1_000;
 
 /** Holds a directory's lock, and serves it as a broker on the directory's socket. */
@@ -36,10 +33,7 @@ export class DirectoryOwner {
     const owner = new DirectoryOwner(engine);
     try {
       const net = new DirectoryNet(socket, `${dir}/${LOCK_FILE}`, platform.netOf("broker").connectionsMax);
-      const config = configOf({ dir }, LISTENER);
-      const openStore = async () => (store.retain(), store);
-      const options = { config, dirs: [dir] as const, logger: machine.logger, listeners: config.listeners, openStore };
-      owner.#node = await startNode({ ...platform, netOf: () => net }, options);
+      owner.#node = await startNodeOn(store, machine, net);
       await net.bind();
       owner.#stopChecking = machine.clock.every(SOCKET_CHECK_MS, () => {
         owner.#rebinding = owner.#rebinding.then(() => net.rebindIfRemoved()).catch(ignore);

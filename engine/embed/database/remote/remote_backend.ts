@@ -1,17 +1,19 @@
 import { Cluster } from "../../../cluster/client/cluster.ts";
 import type { ClientSecurity } from "../../../cluster/client/client_security.ts";
 import type { Uuid } from "../../../core/base/uuid.ts";
-import type { Codec } from "../../../core/model/compression.ts";
+import { Codec } from "../../../core/model/compression.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { UsageError } from "../../../core/model/errors.ts";
 import type { KafkaError } from "../../../core/model/errors.ts";
 import { metadataRequest, metadataResponse } from "../../../core/wire/api/03_metadata.ts";
+import { describeQueueRequest } from "../../../core/wire/api/1007_describe_queue.ts";
 import type { Machine } from "../../../database/machine.ts";
 import { closedError } from "../../../database/open_partition.ts";
 import type { RecordAddress } from "../../../database/records.ts";
 import { Lifetime } from "../../../io/async/lifetime.ts";
 import { within } from "../../../io/async/wait.ts";
-import { TIMER_MS_MAX } from "../../../io/clock.ts";
+import { SystemClock, TIMER_MS_MAX } from "../../../io/clock.ts";
+import { LeapingClock } from "../../../io/leaping_clock.ts";
 import { scans } from "../../../io/scans.ts";
 import type { Dialer } from "../../../io/tcp_stream.ts";
 import { Operations, TimedOut } from "../../../tools/client/operations.ts";
@@ -19,6 +21,7 @@ import type { DatabaseBackup, DatabaseBackupOptions } from "../api.ts";
 import type { Backend, PlannedWrite, TopicWish } from "../backend.ts";
 import type * as Backup from "../backup.ts";
 import { GroupSender } from "./group_sender.ts";
+import { Unsupported } from "./link.ts";
 import type { Link } from "./link.ts";
 import { LookupRequests } from "./lookup_requests.ts";
 import { Positions } from "./positions.ts";
@@ -45,6 +48,15 @@ export interface RemoteSettings {
   readonly timeoutMs: number;
 }
 
+export const DEFAULT_SETTINGS: RemoteSettings = { clientId: "millrace", codec: Codec.none, timeoutMs: 60_000 };
+
+/** A test that advances its clock means its jobs and records, and not the silence of a server. */
+function withRealTimers(machine: Machine): Machine {
+  const { clock } = machine;
+  if (!(clock instanceof LeapingClock)) return machine;
+  return { ...machine, clock: Object.assign(new SystemClock(), { wallMs: () => clock.wallMs() }) };
+}
+
 /** A database on a server: a cluster, or the process that owns a directory, which may be this one. */
 export class RemoteBackend implements Backend {
   readonly isLocal = false;
@@ -61,15 +73,13 @@ export class RemoteBackend implements Backend {
   /** Rejects with UsageError if no broker responds, and with KafkaError if the login fails. */
   static async connect(machine: Machine, server: Server, settings: RemoteSettings): Promise<RemoteBackend> {
     const { dialer, login, servers } = server;
-    const lifetime = new Lifetime(machine.clock);
+    const { clock } = withRealTimers(machine);
+    const lifetime = new Lifetime(clock);
     // Only the operations that are under way keep the process alive.
     const connect: Dialer["connect"] = (...to) => dialer.connect(...to).then((stream) => (stream.unref?.(), stream));
     const options = { dialer: { connect }, lifetime, answerMsMax: SILENCE_MS_MAX, asksOwnApis: true };
-    const connecting = Cluster.connect(servers, settings.clientId, machine.clock, {
-      ...options,
-      ...(login && { login }),
-    });
-    const cluster = await within(machine.clock, Math.min(settings.timeoutMs, TIMER_MS_MAX), connecting, () => {
+    const connecting = Cluster.connect(servers, settings.clientId, clock, { ...options, ...(login && { login }) });
+    const cluster = await within(clock, Math.min(settings.timeoutMs, TIMER_MS_MAX), connecting, () => {
       lifetime.stop();
       throw new TimedOut(settings.timeoutMs, null);
     });
@@ -82,14 +92,15 @@ export class RemoteBackend implements Backend {
     { codec, timeoutMs }: RemoteSettings,
     { cluster, lifetime }: { readonly cluster: Cluster; readonly lifetime: Lifetime },
   ) {
-    const { clock, codecs, logger } = machine;
+    const real = withRealTimers(machine);
+    const { clock, codecs, logger } = real;
     // No other replica can take over from a single node.
     const isFinal = ({ errorCode }: KafkaError): boolean =>
       errorCode === ErrorCode.CORRUPT_MESSAGE ||
       (errorCode === ErrorCode.KAFKA_STORAGE_ERROR && !cluster.hasSeveralBrokers);
     const onTrouble = (error: Error): void => logger.info("a request is repeated", { reason: error.message });
     const operations = new Operations({ cluster, clock, timeoutMs, isFinal, onTrouble });
-    const link = { machine, cluster, operations, encoding: { codecs, codec, crc32c: scans().crc32c } };
+    const link = { machine: real, cluster, operations, encoding: { codecs, codec, crc32c: scans().crc32c } };
     this.machine = machine;
     this.#server = server;
     this.#lifetime = lifetime;
@@ -105,6 +116,14 @@ export class RemoteBackend implements Backend {
   }
 
   requireWritable(): void {}
+
+  requireQueues(): void {
+    if (this.#link.cluster.versionOf(describeQueueRequest) < 0) throw new Unsupported("queue");
+  }
+
+  async link(): Promise<Link> {
+    return this.#link;
+  }
 
   openTopic(name: string, wish: TopicWish): Promise<RemoteTopic> {
     const link = this.#link;

@@ -61,6 +61,11 @@ export interface InFlightLimits {
   readonly deliveriesMax: number;
   /** Records that are given up are ARCHIVING before they are ARCHIVED. */
   readonly hasDeadLetters?: boolean;
+  /**
+   * For a job queue, where a slow record must not hold up the rest: `recordsMax` counts only records that are not done.
+   * The window then has no bound, so what is done is all made alike, and merges into one span between any two others.
+   */
+  readonly isQueue?: boolean;
 }
 
 /**
@@ -89,6 +94,8 @@ interface Acquisition {
   readonly isPortion: boolean;
 }
 
+/** The protocol has 16 bits for it. Where two stored spans overlap, the higher count wins. */
+const DELIVERY_COUNT_MAX = 2 ** 15 - 1;
 const NEVER = 0 as MonotonicMs;
 const NOBODY = "";
 
@@ -148,8 +155,17 @@ export class InFlight {
 
   /** Whether a fetch could be given anything. */
   get hasRoom(): boolean {
-    const isFull = this.#endOffset - this.#startOffset >= this.#limits().recordsMax;
+    const isFull = this.#endOffset - this.#startOffset >= this.#windowLimits().recordsMax;
     return !isFull || this.#spans.some(({ state }) => state === RecordState.AVAILABLE);
+  }
+
+  #windowLimits(): InFlightLimits {
+    const limits = this.#limits();
+    return limits.isQueue === true ? { ...limits, recordsMax: limits.recordsMax + this.doneCount } : limits;
+  }
+
+  rangesIn(wanted: RecordState): readonly OffsetRange[] {
+    return this.#spans.filter(({ state }) => state === wanted);
   }
 
   /** Records that are done although something before them is not. */
@@ -181,7 +197,7 @@ export class InFlight {
   ): AcquiredRange[] {
     const acquired: AcquiredRange[] = [];
     const holder = { memberId, lockedUntil };
-    const limits = this.#limits();
+    const limits = this.#windowLimits();
     // As in Kafka, the room in the window also limits redeliveries, unless there is none.
     const windowRoom = limits.recordsMax - (this.#endOffset - this.#startOffset);
     const countMax = windowRoom > 0 ? Math.min(recordsMax, windowRoom) : recordsMax;
@@ -231,7 +247,8 @@ export class InFlight {
       const portion = isPortion ? portionOf(spanLast - spanFirst + 1, deliveryCount, limits) : room;
       const end = Math.min(last, spanLast, begin + Math.min(room - count, portion) - 1) as Offset;
       for (const span of this.#isolate(begin, end)) {
-        Object.assign(span, holder, { state: RecordState.ACQUIRED, deliveryCount: span.deliveryCount + 1 });
+        const nextCount = Math.min(span.deliveryCount + 1, DELIVERY_COUNT_MAX);
+        Object.assign(span, holder, { state: RecordState.ACQUIRED, deliveryCount: nextCount });
         acquired.push({ first: span.first, last: span.last, deliveryCount: span.deliveryCount });
       }
       count += end - begin + 1;
@@ -291,9 +308,18 @@ export class InFlight {
       }
     }
     this.#dropDone();
+    if (limits.isQueue === true) this.#spans.forEach(makeDoneAlike);
     this.#merge();
     this.#check();
-    return { ok: true, changed };
+    return { ok: true, changed: limits.isQueue === true ? this.#withDoneNeighbours(changed) : changed };
+  }
+
+  /** Archived markers are not stored by themselves, and would divide the stored spans without end. */
+  #withDoneNeighbours(changed: readonly ChangedSpan[]): ChangedSpan[] {
+    const whole = changed.map((span) =>
+      isDone(span.state) && span.first >= this.#startOffset ? storedSpan(this.#spans[this.#indexAt(span.first)]!) : span
+    );
+    return whole.filter(({ first }, at) => first !== whole[at - 1]?.first);
   }
 
   /** What a member held is free again, as after RELEASE: it left, or its connection did. */
@@ -520,6 +546,12 @@ function portionOf(spanRecords: number, deliveryCount: number, limits: InFlightL
 function isAlike(one: Span, other: Span): boolean {
   return one.state === other.state && one.deliveryCount === other.deliveryCount &&
     one.state !== RecordState.ACQUIRED;
+}
+
+function makeDoneAlike(span: Span): void {
+  if (!isDone(span.state)) return;
+  span.state = RecordState.ACKNOWLEDGED;
+  span.deliveryCount = DELIVERY_COUNT_MAX;
 }
 
 function afterRelease({ deliveryCount }: Span, limits: InFlightLimits): RecordState {

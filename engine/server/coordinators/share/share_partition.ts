@@ -140,6 +140,11 @@ export class SharePartition {
     return this.#inFlight?.startOffset ?? null;
   }
 
+  /** Null until it is loaded. Only for looking. */
+  get inFlight(): InFlight | null {
+    return this.#inFlight;
+  }
+
   get partition(): Partition {
     return this.#parts.partition;
   }
@@ -252,11 +257,14 @@ export class SharePartition {
     lockedUntil: MonotonicMs,
   ): Taken | null {
     const walked: WalkedBatch[] = [];
-    const deliverable = deliverableBatches(inFlight, plan, from, walked);
+    const { isQueue = false } = this.#parts.rules();
+    const deliverable = deliverableBatches(inFlight, plan, from, walked, isQueue);
     const { batchSize, isStrict, memberId, recordsMax } = taking;
     const acquired = inFlight.acquire(memberId, deliverable, recordsMax, isStrict, lockedUntil);
     if (acquired.length === 0) return null;
     this.#setTimer(lockedUntil);
+    // A job may kill the process of this broker, and its next delivery must not look like the first.
+    if (isQueue) void this.#store(inFlight, joinAcquired(acquired, Infinity).map(asDelivered));
     const first = acquired[0]!.first;
     const last = acquired.at(-1)!.last;
     const sent = walked.filter((one) => one.last >= first && one.first <= last);
@@ -381,13 +389,15 @@ export class SharePartition {
 
 /**
  * Batches that members may have, one after the other as they are asked for. What is not there any more is
- * archived on the way, as is what belongs to aborted transactions.
+ * archived on the way, as is what belongs to aborted transactions. So are a job queue's markers, which would count as
+ * running jobs.
  */
 function* deliverableBatches(
   inFlight: InFlight,
   plan: FetchPlan,
   from: Offset,
   walked: WalkedBatch[],
+  isQueue: boolean,
 ): Generator<OffsetRange, void, undefined> {
   const aborted = plan.abortedTransactions === null ? null : new AbortedProducers(plan.abortedTransactions);
   let expected = from;
@@ -400,9 +410,18 @@ function* deliverableBatches(
     }
     expected = (one.last + 1) as Offset;
     walked.push(one);
-    if (aborted !== null && isAborted(aborted, one)) inFlight.archive({ first: one.first, last: one.last });
+    const isSkipped = (aborted !== null && isAborted(aborted, one)) || (isQueue && isMarker(one));
+    if (isSkipped) inFlight.archive({ first: one.first, last: one.last });
     else yield one;
   }
+}
+
+function asDelivered(range: AcquiredRange): ChangedSpan {
+  return { ...range, state: RecordState.AVAILABLE };
+}
+
+function isMarker({ at, bytes }: WalkedBatch): boolean {
+  return (batch.attributesOf(bytes, at) & batch.CONTROL_BIT) !== 0;
 }
 
 function isArchiving({ state }: ChangedSpan): boolean {
@@ -410,9 +429,8 @@ function isArchiving({ state }: ChangedSpan): boolean {
 }
 
 /** Markers are told to members, who skip them, and acknowledge them as gaps. */
-function isAborted(aborted: AbortedProducers, { at, bytes }: WalkedBatch): boolean {
-  const isCovered = aborted.covers(bytes, { start: at, end: at });
-  return isCovered && (batch.attributesOf(bytes, at) & batch.CONTROL_BIT) === 0;
+function isAborted(aborted: AbortedProducers, one: WalkedBatch): boolean {
+  return aborted.covers(one.bytes, { start: one.at, end: one.at }) && !isMarker(one);
 }
 
 /** Neighbours delivered equally often, as long as the range has fewer than `batchSize` records. */

@@ -2,6 +2,7 @@ import { SetMap } from "../../../core/base/set_map.ts";
 import type { Cancel } from "../../../io/clock.ts";
 import { groupConfig } from "../../../cluster/metadata/configs/group_configs.ts";
 import { resetDurationMs } from "../../../core/config/group_config.ts";
+import { queueOf } from "../../../core/model/queue_names.ts";
 import { deadLetterTopicOf } from "./dead_letter.ts";
 import { DeadLetterWriter } from "./dead_letter_writer.ts";
 import type { DeadLetterCounts } from "./dead_letter_writer.ts";
@@ -128,6 +129,7 @@ export class SharePartitions {
       recordsMax: config.number("share.partition.max.record.locks"),
       deliveriesMax: config.number("share.delivery.count.limit"),
       hasDeadLetters: deadLetterTopicOf(store.image, store.config, groupId) !== null,
+      isQueue: queueOf(groupId) !== null,
       lockMs: config.number("share.record.lock.duration.ms"),
       mayRenew: config.flag("share.renew.acknowledge.enable"),
       isolation: isCommitted ? "committed" : "uncommitted",

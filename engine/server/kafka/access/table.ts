@@ -35,6 +35,8 @@ export const ACCESS = {
   DatabaseWrite: IN_HANDLER,
   // ALTER on the topic.
   MaintainPartition: IN_HANDLER,
+  // READ on the topic.
+  DescribeQueue: IN_HANDLER,
   // Clients need these before they have authenticated.
   ApiVersions: FREE,
   SaslHandshake: FREE,

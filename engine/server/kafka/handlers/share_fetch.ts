@@ -14,6 +14,7 @@
  *   say which records are the member's.
  */
 import { ErrorCode } from "../../../core/model/error_code.ts";
+import { queueOf } from "../../../core/model/queue_names.ts";
 import { endOfTick } from "../../../io/async/turn.ts";
 import { within } from "../../../io/async/wait.ts";
 import type { Cancel } from "../../../io/clock.ts";
@@ -93,6 +94,8 @@ class ShareFetchCall implements Reply {
   constructor(call: Call, request: Request) {
     this.#call = call;
     this.#request = request;
+    // A worker acknowledges a job on the connection on which it waits for the next.
+    call.givesWay = queueOf(request.groupId ?? "") !== null;
     call.onHurry = () => {
       this.#isHurried = true;
       this.#onProgress();

@@ -1,0 +1,17 @@
+/** A job queue is a topic and a share group of one name, and a compacted topic for the rest of its state. */
+const JOBS_PREFIX = "millrace-queue.";
+const STATE_PREFIX = "millrace-queue-state.";
+
+/** Also the name of its share group. */
+export function jobsTopicOf(queue: string): string {
+  return JOBS_PREFIX + queue;
+}
+
+export function stateTopicOf(queue: string): string {
+  return STATE_PREFIX + queue;
+}
+
+/** Takes the name of a topic or of a group. Null if it belongs to no queue. */
+export function queueOf(name: string): string | null {
+  return name.startsWith(JOBS_PREFIX) ? name.slice(JOBS_PREFIX.length) : null;
+}

@@ -1,0 +1,53 @@
+import { ConflictError } from "../../../database/conflict_error.ts";
+import type { DeadJob } from "../api.ts";
+import { codecOf } from "../record_format.ts";
+import { QueueCodec, joined, writeOf } from "./queue_topics.ts";
+import type { QueueTopics, StateEntry } from "./queue_topics.ts";
+import { ID_HEADER, Prefix, attemptOf, deadPrefixOf, decodeJob, ownHeader, withOwnHeaders } from "./stored_job.ts";
+
+const JOBS_MAX = 1_000;
+const BYTES_MAX = 1 << 20;
+
+export function deadJobOf(queue: QueueCodec, { offset, value: stored }: StateEntry): DeadJob<unknown> {
+  const job = decodeJob(stored);
+  const { headers, value: bytes } = new QueueCodec(queue.topics, codecOf("bytes")).decode(job, 0, offset);
+  const facts = {
+    attempts: attemptOf(job),
+    error: job.error ?? "",
+    diedAt: job.atMs,
+    bytes: bytes as Uint8Array | null,
+  };
+  const dead = { id: ownHeader(job, ID_HEADER)!, headers, ...facts };
+  try {
+    return { ...dead, value: queue.decode(job, 0, offset).value };
+  } catch {
+    return { ...dead, value: undefined }; // `error` tells why
+  }
+}
+
+/** Removes the dead jobs with this ID, or all, and may add them again. Resolves to their number. */
+export async function removeDead(topics: QueueTopics, id: string | null, retries: boolean, signal?: AbortSignal) {
+  const prefix = id === null ? Prefix.DEAD : deadPrefixOf(id);
+  // A job that dies again meanwhile must not be retried without end.
+  const endOffset = await topics.stateEnd(signal);
+  let count = 0;
+  for (let after = prefix; ;) {
+    const page: StateEntry[] = [];
+    let bytes = 0;
+    for await (const entry of topics.entries({ prefix, after, limit: JOBS_MAX, ...(signal && { signal }) })) {
+      page.push(entry);
+      if ((bytes += entry.value.length) >= BYTES_MAX) break;
+    }
+    if (page.length === 0) return count;
+    const dead = page.filter(({ offset }) => offset < endOffset);
+    const jobs = retries ? dead.map(({ value }) => decodeJob(value)) : [];
+    const again = jobs.map((job) => topics.enqueue(withOwnHeaders(job, ownHeader(job, ID_HEADER)!)));
+    try {
+      await topics.write(joined(topics.removal(dead), writeOf(again)), signal);
+      count += dead.length;
+      after = page.at(-1)!.key;
+    } catch (error) {
+      if (!(error instanceof ConflictError)) throw error;
+    }
+  }
+}

@@ -1,0 +1,145 @@
+import { ErrorCode } from "../../../core/model/error_code.ts";
+import { KafkaError } from "../../../core/model/errors.ts";
+import type { RecordInput } from "../../../core/model/records.ts";
+import type { Job, RecordAddress } from "../api.ts";
+import { AtomicBuilder } from "../atomic_write.ts";
+import type { PlannedWrite } from "../backend.ts";
+import { JOB_BYTES_MAX, delayed, idOfAddress } from "./add_jobs.ts";
+import { Outcome } from "./outcomes.ts";
+import type { Outcomes } from "./outcomes.ts";
+import { writeOf } from "./queue_topics.ts";
+import type { QueueCodec } from "./queue_topics.ts";
+import type { Delivery } from "./share_session.ts";
+import { ID_HEADER, attemptOf, deadPrefixOf, encodeJob, ownHeader, sizeOf, withOwnHeaders } from "./stored_job.ts";
+
+const ERROR_LENGTH_MAX = 8_192;
+/** A job of the largest size still fits with the queue's own headers. */
+const RETRY_BYTES_MAX = JOB_BYTES_MAX + 4_096;
+
+export function leaseLost(reason: string, cause?: unknown): KafkaError {
+  return new KafkaError(ErrorCode.INVALID_RECORD_STATE, `this worker has lost the job's lease: ${reason}`, cause);
+}
+
+/** One delivery of a job to this worker, and what can become of it. */
+export class JobRun {
+  readonly delivery: Delivery;
+  /** Why this worker does not hold the job any more. */
+  loss: KafkaError | null = null;
+  readonly #queue: QueueCodec;
+  readonly #outcomes: Outcomes;
+  // Most jobs need neither of these.
+  #outcome: Outcome | null = null;
+  #abort: AbortController | null = null;
+
+  constructor(queue: QueueCodec, outcomes: Outcomes, delivery: Delivery) {
+    this.delivery = delivery;
+    this.#queue = queue;
+    this.#outcomes = outcomes;
+  }
+
+  get address(): string {
+    return idOfAddress({ partition: this.delivery.session.route.index, offset: this.delivery.record.offset });
+  }
+
+  get id(): string {
+    return ownHeader(this.delivery.record, ID_HEADER) ?? this.address;
+  }
+
+  get attempt(): number {
+    return attemptOf(this.delivery.record);
+  }
+
+  get outcome(): Outcome {
+    return (this.#outcome ??= new Outcome(this.#outcomes, this.delivery.record.offset));
+  }
+
+  get signal(): AbortSignal {
+    this.#abort ??= new AbortController();
+    if (this.loss !== null) this.#abort.abort(this.loss);
+    return this.#abort.signal;
+  }
+
+  /** A handler that has used its signal may have returned early because of it. */
+  get wasAborted(): boolean {
+    return this.#abort?.signal.aborted === true;
+  }
+
+  lose(reason: KafkaError): void {
+    this.loss ??= reason;
+    this.#abort?.abort(this.loss);
+  }
+
+  /** Throws UsageError if the value cannot be decoded. */
+  toJob(): Job<unknown> {
+    const { record, session } = this.delivery;
+    const { headers, value } = this.#queue.decode(record, session.route.index, record.offset);
+    return new JobHandle(this, value, headers);
+  }
+
+  atomic(): AtomicBuilder {
+    const { session } = this.#queue.topics;
+    session.requireOpen();
+    return new AtomicBuilder(session, (write, { signal }) => this.#commit(write, signal));
+  }
+
+  /** With a delay of null the job is dead. */
+  async fail(error: unknown, delayMs: number | null): Promise<void> {
+    const { topics } = this.#queue;
+    const { record } = this.delivery;
+    if (delayMs === null || sizeOf(record) > RETRY_BYTES_MAX) {
+      const dead = { ...withOwnHeaders(record, this.id, this.attempt), atMs: topics.nowMs, error: textOf(error) };
+      await this.outcome.settle(writeOf([topics.put(deadPrefixOf(this.id) + this.address, encodeJob(dead))]));
+      return;
+    }
+    const next: RecordInput = withOwnHeaders(record, this.id, this.attempt + 1);
+    const dueMs = topics.nowMs + delayMs;
+    await this.outcome.settle(writeOf([delayMs === 0 ? topics.enqueue(next) : delayed(topics, next, dueMs)]));
+    if (delayMs > 0) topics.onDue(dueMs);
+  }
+
+  async #commit(write: PlannedWrite, signal: AbortSignal | undefined): Promise<RecordAddress[]> {
+    const addresses = await this.outcome.settle(write, signal);
+    if (addresses !== null) return addresses;
+    // Not a ConflictError, after which a handler would decide again.
+    const finished = leaseLost("the job is finished, by another delivery or an earlier commit, so nothing was written");
+    this.lose(finished);
+    throw finished;
+  }
+}
+
+/** Implements `Job` of api.ts. Its properties are its own, so that a handler can spread or destructure it. */
+class JobHandle implements Job<unknown> {
+  readonly id: string;
+  readonly value: unknown;
+  readonly headers: Job<unknown>["headers"];
+  readonly attempt: number;
+  readonly atomic: Job<unknown>["atomic"];
+  readonly #run: JobRun;
+
+  constructor(run: JobRun, value: unknown, headers: Job<unknown>["headers"]) {
+    this.id = run.id;
+    this.value = value;
+    this.headers = headers;
+    this.attempt = run.attempt;
+    this.atomic = () => run.atomic();
+    this.#run = run;
+  }
+
+  get signal(): AbortSignal {
+    return this.#run.signal;
+  }
+}
+
+function textOf(error: unknown): string {
+  return describeThrown(error).slice(0, ERROR_LENGTH_MAX).toWellFormed();
+}
+
+/** A handler can throw anything. */
+function describeThrown(error: unknown): string {
+  try {
+    if (!Error.isError(error)) return typeof error === "object" ? JSON.stringify(error) : String(error);
+    return error.stack?.includes(error.message) === true ? error.stack : String(error);
+  } catch {
+    return "a value that cannot be printed";
+  }
+}

@@ -1,0 +1,122 @@
+/**
+ * Gives each record of the jobs topic at most one outcome: the handler's own writes, a retry or a dead job. Each is
+ * written together with the record's key under OUTCOME, on the condition that this key has none yet. Until then, the
+ * key counts how often a handler has started after the first delivery.
+ *
+ * The keys of finished records are deleted. A worker that was paused might write after that, so the deletion raises the
+ * partition's FLOOR, below which every record counts as settled. Every outcome depends on the floor that it has seen.
+ */
+import { ConflictError } from "../../../database/conflict_error.ts";
+import { utf8Of } from "../../../io/text_bytes.ts";
+import type { RecordAddress } from "../api.ts";
+import type { PlannedWrite } from "../backend.ts";
+import { joined, writeOf } from "./queue_topics.ts";
+import type { QueueTopics, StateEntry } from "./queue_topics.ts";
+import { Prefix, padded } from "./stored_job.ts";
+
+const SETTLED = "settled";
+const SWEEP_KEYS_MAX = 2_000;
+
+interface Seen {
+  readonly offset: number | null;
+  readonly text: string;
+}
+
+const ABSENT: Seen = { offset: null, text: "0" };
+
+function seen(entry: StateEntry | null): Seen {
+  return entry === null ? ABSENT : { offset: entry.offset, text: Buffer.from(entry.value).toString() };
+}
+
+/** The outcomes of one partition. Their keys have the topic's ID, because a new topic starts at offset 0 again. */
+export class Outcomes {
+  readonly topics: QueueTopics;
+  readonly prefix: string;
+  readonly floorKey: string;
+  /** Only a guess, which conditions verify. */
+  floor = ABSENT;
+
+  constructor(topics: QueueTopics, partition: number) {
+    const place = `${topics.jobs.stored.id}/${partition}`;
+    this.topics = topics;
+    this.prefix = `${Prefix.OUTCOME}${place}/`;
+    this.floorKey = Prefix.FLOOR + place;
+  }
+
+  /** Deletes the keys of the records below `startOffset`, all of which must be finished. Rejects with ConflictError. */
+  async sweep(startOffset: number): Promise<void> {
+    const { floorKey, prefix, topics } = this;
+    for (;;) {
+      const keys = await Array.fromAsync(
+        topics.keys({ prefix, before: prefix + padded(startOffset), limit: SWEEP_KEYS_MAX }),
+      );
+      if (keys.length === 0) return;
+      const floor = seen(await topics.get(floorKey));
+      const raised = topics.put(floorKey, utf8Of(String(Math.max(startOffset, Number(floor.text)))));
+      const tombstones = keys.map((key) => topics.put(key, null));
+      await topics.write(writeOf([raised, ...tombstones], [topics.expect(floorKey, floor.offset)]));
+      if (keys.length < SWEEP_KEYS_MAX) return;
+    }
+  }
+}
+
+/** Of one record, as one delivery sees it. */
+export class Outcome {
+  readonly #all: Outcomes;
+  readonly #offset: number;
+  readonly #key: string;
+  #own = ABSENT;
+
+  constructor(all: Outcomes, offset: number) {
+    this.#all = all;
+    this.#offset = offset;
+    this.#key = all.prefix + padded(offset);
+  }
+
+  get isSettled(): boolean {
+    return this.#own.text === SETTLED || this.#offset < Number(this.#all.floor.text);
+  }
+
+  /** How many handlers have started, and were never heard of again. The first delivery does not count. */
+  get lostRuns(): number {
+    return Number(this.#own.text);
+  }
+
+  async load(): Promise<void> {
+    const all = this.#all;
+    // In this order, a key that is deleted in between is below the floor.
+    this.#own = seen(await all.topics.get(this.#key));
+    all.floor = seen(await all.topics.get(all.floorKey));
+  }
+
+  async countRun(change: 1 | -1): Promise<void> {
+    await this.#store(() => String(Math.max(0, this.lostRuns + change)), writeOf([]));
+  }
+
+  /** Resolves to the addresses of the records of `write`, or to null if another outcome was first. */
+  settle(write: PlannedWrite, signal?: AbortSignal): Promise<RecordAddress[] | null> {
+    return this.#store(() => SETTLED, write, signal);
+  }
+
+  async #store(textOf: () => string, write: PlannedWrite, signal?: AbortSignal): Promise<RecordAddress[] | null> {
+    const { floorKey, topics } = this.#all;
+    while (!this.isSettled) {
+      const text = textOf();
+      const ownOffset = this.#own.offset;
+      const floorOffset = this.#all.floor.offset;
+      const conditions = [topics.expect(this.#key, ownOffset), topics.expect(floorKey, floorOffset)];
+      try {
+        const mark = writeOf([topics.put(this.#key, utf8Of(text))], conditions);
+        const addresses = await topics.write(joined(write, mark), signal);
+        this.#own = { offset: addresses[write.records.length]!.offset, text };
+        return addresses.slice(0, write.records.length);
+      } catch (error) {
+        if (!(error instanceof ConflictError)) throw error;
+        await this.load();
+        // Then it was a condition of the handler.
+        if (this.#own.offset === ownOffset && this.#all.floor.offset === floorOffset) throw error;
+      }
+    }
+    return null;
+  }
+}

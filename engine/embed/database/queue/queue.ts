@@ -1,0 +1,219 @@
+import { UsageError } from "../../../core/model/errors.ts";
+import { jobsTopicOf, stateTopicOf } from "../../../core/model/queue_names.ts";
+import { topicNameInvalidReason } from "../../../core/model/topic_name.ts";
+import { requireKnown } from "../../../database/options.ts";
+import { untilAborted } from "../../../io/async/wait.ts";
+import { keepingAlive } from "../../../io/keep_alive.ts";
+import type * as Api from "../api.ts";
+import { requireCount } from "../arguments.ts";
+import { codecOf } from "../record_format.ts";
+import type { AnyCodec } from "../record_format.ts";
+import { SIGNAL_OPTION, liveSignal } from "../session.ts";
+import type { Session } from "../session.ts";
+import { openPartitions } from "../topic_partitions.ts";
+import { JOB_OPTIONS, encodeNewJob, idOfAddress, planJob, requireId, writeWithJobs } from "./add_jobs.ts";
+import type { PlannedJob } from "./add_jobs.ts";
+import { countJobs } from "./counts.ts";
+import { deadJobOf, removeDead } from "./dead_jobs.ts";
+import type { Handler } from "./job_pool.ts";
+import { QUEUES, QueueCodec, QueueTopics, writeOf } from "./queue_topics.ts";
+import { scheduleOf, setRepeating } from "./repeats.ts";
+import { ShareLink } from "./share_link.ts";
+import { Prefix, deadPrefixOf, decodeJob } from "./stored_job.ts";
+import { Upkeep } from "./upkeep.ts";
+import { workRulesOf } from "./work_options.ts";
+import { WorkerHandle } from "./worker.ts";
+
+/** A broker frees whole segments, and compacts only those that it has closed. */
+const SEGMENTS = { "segment.bytes": String(64 << 20), "segment.ms": "600000" };
+const JOBS_CONFIG = {
+  ...SEGMENTS,
+  "cleanup.policy": "delete",
+  "retention.ms": "-1",
+  "retention.bytes": "-1",
+  "max.message.bytes": String(2 << 20),
+};
+/** A job that a Kafka producer has compressed is stored here without compression. */
+const STATE_CONFIG = {
+  ...SEGMENTS,
+  "cleanup.policy": "compact",
+  "delete.retention.ms": "600000",
+  "max.message.bytes": String(48 << 20),
+};
+
+const ADD_OPTIONS = { ...JOB_OPTIONS, signal: null };
+const NEW_JOB_FIELDS = { ...JOB_OPTIONS, value: null };
+const REPEAT_OPTIONS = { cron: null, timezone: null, every: null, headers: null, signal: null };
+const DEAD_OPTIONS = { id: null, limit: null, signal: null };
+const SELECTION = { id: null, all: null, signal: null };
+const NO_OPTIONS = {};
+
+/** What all Queue objects of one name and one database handle share. */
+class OpenQueue {
+  readonly topics: QueueTopics;
+  readonly upkeep: Upkeep;
+  #shares: Promise<ShareLink> | null = null;
+
+  constructor(topics: QueueTopics) {
+    this.topics = topics;
+    this.upkeep = new Upkeep(topics, () => this.shares());
+  }
+
+  shares(): Promise<ShareLink> {
+    return (this.#shares ??= ShareLink.open(this.topics).catch((error: unknown) => {
+      this.#shares = null;
+      throw error;
+    }));
+  }
+}
+
+const OPEN = new WeakMap<Session, Map<string, OpenQueue>>();
+
+export type AnyQueueOptions = Api.QueueOptions & { readonly values?: string | AnyCodec };
+
+function requireQueueName(name: string): void {
+  if (typeof name !== "string" || name === "") throw new UsageError("give the name of the queue");
+  const reason = topicNameInvalidReason(stateTopicOf(name));
+  if (reason !== null) throw new UsageError(`a queue's name becomes part of a topic's: ${reason}`);
+}
+
+export async function openQueue(session: Session, name: string, options: AnyQueueOptions): Promise<QueueHandle> {
+  requireQueueName(name);
+  requireCount("partitions", options.partitions, 1);
+  const codec = codecOf(options.values);
+  session.backend.requireQueues();
+  // In this order, every queue that has jobs has its state.
+  const state = await openPartitions(session, stateTopicOf(name), undefined, STATE_CONFIG);
+  const jobs = await openPartitions(session, jobsTopicOf(name), options.partitions, JOBS_CONFIG);
+  const open = OPEN.getOrInsertComputed(session, () => new Map()).getOrInsertComputed(
+    `${jobs.stored.id} ${state.stored.id}`,
+    () => new OpenQueue(new QueueTopics(name, jobs, state)),
+  );
+  return new QueueHandle(open, codec);
+}
+
+export async function deleteQueue({ backend }: Session, name: string): Promise<boolean> {
+  requireQueueName(name);
+  const hadJobs = await backend.deleteTopic(jobsTopicOf(name));
+  return (await backend.deleteTopic(stateTopicOf(name))) || hadJobs;
+}
+
+/** Implements `Queue` of api.ts, which documents the methods. */
+export class QueueHandle implements Api.Queue<unknown> {
+  readonly name: string;
+  readonly topic: string;
+  readonly #open: OpenQueue;
+  readonly #topics: QueueTopics;
+  readonly #queue: QueueCodec;
+
+  constructor(open: OpenQueue, codec: AnyCodec) {
+    this.name = open.topics.name;
+    this.topic = open.topics.jobs.name;
+    this.#open = open;
+    this.#topics = open.topics;
+    this.#queue = new QueueCodec(open.topics, codec);
+    QUEUES.set(this, this.#queue);
+  }
+
+  async add(value: unknown, options: Api.JobOptions & Api.SignalOption = NO_OPTIONS): Promise<string> {
+    this.#topics.session.requireOpen();
+    if (options !== NO_OPTIONS) requireKnown(options, ADD_OPTIONS);
+    const job = planJob(this.#queue, value, options);
+    if (job.id !== null) return (await this.#addAll([job], options))[0]!;
+    return idOfAddress((await this.#topics.write(writeOf(job.records), options.signal))[0]!);
+  }
+
+  async addMany(jobs: readonly Api.NewJob<unknown>[], options: Api.SignalOption = NO_OPTIONS): Promise<string[]> {
+    this.#topics.session.requireOpen();
+    requireKnown(options, SIGNAL_OPTION);
+    if (!Array.isArray(jobs)) throw new UsageError("addMany: give an array of jobs, such as [{ value }]");
+    const plan = (job: Api.NewJob<unknown>): PlannedJob => {
+      if (typeof job !== "object" || job === null) throw new UsageError("addMany: give each job as { value }");
+      requireKnown(job, NEW_JOB_FIELDS);
+      return planJob(this.#queue, job.value, job);
+    };
+    return this.#addAll(jobs.map(plan), options);
+  }
+
+  async work(handler: Handler, options: Api.WorkOptions = NO_OPTIONS): Promise<Api.QueueWorker> {
+    if (typeof handler !== "function") throw new UsageError("work: give a function that takes a job");
+    const rules = workRulesOf(options);
+    const start = async (): Promise<WorkerHandle> => {
+      const worker = new WorkerHandle(this.#queue, await this.#open.shares(), handler, rules);
+      await worker.start();
+      this.#open.upkeep.volunteer();
+      return worker;
+    };
+    return this.#run(start, rules, null);
+  }
+
+  counts(options: Api.SignalOption = NO_OPTIONS): Promise<Api.QueueCounts> {
+    return this.#run(async () => countJobs(this.#topics, await this.#open.shares(), options.signal), options);
+  }
+
+  async *dead(options: Api.DeadJobsOptions = NO_OPTIONS): AsyncGenerator<Api.DeadJob<unknown>, void, undefined> {
+    requireKnown(options, DEAD_OPTIONS);
+    const { id, ...rest } = options;
+    if (id !== undefined) requireId("id", id);
+    const prefix = id === undefined ? Prefix.DEAD : deadPrefixOf(id);
+    for await (const entry of this.#topics.entries({ prefix, ...rest })) yield deadJobOf(this.#queue, entry);
+  }
+
+  retryDead(which: Api.DeadJobSelection): Promise<number> {
+    return this.#run(() => removeDead(this.#topics, selectedId(which), true, which.signal), which, SELECTION);
+  }
+
+  dropDead(which: Api.DeadJobSelection): Promise<number> {
+    return this.#run(() => removeDead(this.#topics, selectedId(which), false, which.signal), which, SELECTION);
+  }
+
+  repeat(name: string, value: unknown, options: Api.RepeatOptions): Promise<void> {
+    const set = async (): Promise<void> => {
+      requireId("the name", name);
+      const { nowMs: atMs } = this.#topics;
+      const job = { ...encodeNewJob(this.#queue, value, options?.headers), atMs };
+      const schedule = scheduleOf(name, options ?? NO_OPTIONS, atMs);
+      await setRepeating(this.#topics, name, { ...job, schedule }, options.signal);
+    };
+    return this.#run(set, options, REPEAT_OPTIONS);
+  }
+
+  stopRepeating(name: string, options: Api.SignalOption = NO_OPTIONS): Promise<boolean> {
+    const stop = (): Promise<boolean> => {
+      requireId("the name", name);
+      return setRepeating(this.#topics, name, null, options.signal);
+    };
+    return this.#run(stop, options);
+  }
+
+  async *repeating(options: Api.SignalOption = NO_OPTIONS): AsyncGenerator<Api.RepeatingJob, void, undefined> {
+    requireKnown(options, SIGNAL_OPTION);
+    for await (const { value } of this.#topics.entries({ prefix: Prefix.REPEAT, ...options })) {
+      const { atMs, schedule } = decodeJob(value);
+      const { cron, everyMs, name, timezone } = schedule!;
+      yield { name, next: atMs, ...(cron === null ? { every: everyMs } : { cron, timezone: timezone! }) };
+    }
+  }
+
+  async #addAll(jobs: readonly PlannedJob[], { signal }: Api.SignalOption): Promise<string[]> {
+    return (await writeWithJobs(writeOf([]), jobs, (write) => this.#topics.write(write, signal))).ids;
+  }
+
+  /** Unlike `Session.run`, it does not make `close` wait: these are several steps, of which the next fails after it. */
+  async #run<Result>(work: () => Promise<Result>, options: object = {}, known: object | null = SIGNAL_OPTION) {
+    const { session } = this.#topics;
+    session.requireOpen();
+    if (known !== null) requireKnown(options, known);
+    const signal = liveSignal((options as Api.SignalOption).signal);
+    return untilAborted(keepingAlive(work()), signal).catch(session.rethrow);
+  }
+}
+
+/** An ID that is undefined by mistake must not select every job. */
+function selectedId(which: Api.DeadJobSelection | undefined): string | null {
+  const { all, id } = (which ?? {}) as { readonly all?: unknown; readonly id?: string };
+  if (all === true && id === undefined) return null;
+  if (all !== undefined || id === undefined) throw new UsageError("give { id } of a dead job, or { all: true }");
+  requireId("id", id);
+  return id;
+}

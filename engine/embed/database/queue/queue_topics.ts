@@ -1,0 +1,128 @@
+import { UsageError } from "../../../core/model/errors.ts";
+import type { RecordInput } from "../../../core/model/records.ts";
+import { SearchKey } from "../../../database/keys/index_part.ts";
+import { utf8Of } from "../../../io/text_bytes.ts";
+import type { KeysOptions, RecordAddress, TopicEntry } from "../api.ts";
+import type { Condition, PlacedRecord, PlannedWrite } from "../backend.ts";
+import { codecOf, decodeRecord, withOwnBytes } from "../record_format.ts";
+import type { AnyCodec } from "../record_format.ts";
+import type { Session } from "../session.ts";
+import { TopicHandle } from "../topic.ts";
+import type { TopicPartitions } from "../topic_partitions.ts";
+import { OWN_HEADERS } from "./stored_job.ts";
+
+export type StateEntry = TopicEntry<Uint8Array>;
+
+const NONE: readonly never[] = [];
+
+export function writeOf(records: readonly PlacedRecord[], conditions: readonly Condition[] = NONE): PlannedWrite {
+  return { records, conditions, deletions: NONE, saves: NONE };
+}
+
+export function joined(one: PlannedWrite, other: PlannedWrite): PlannedWrite {
+  return {
+    records: [...one.records, ...other.records],
+    conditions: [...one.conditions, ...other.conditions],
+    deletions: [...one.deletions, ...other.deletions],
+    saves: [...one.saves, ...other.saves],
+  };
+}
+
+/** The two topics of a queue, and the parts of writes to them. */
+export class QueueTopics {
+  readonly name: string;
+  readonly session: Session;
+  readonly jobs: TopicPartitions;
+  /** Told of each due time that this process has stored. */
+  onDue: (atMs: number) => void = () => {};
+  readonly #state: TopicPartitions;
+  readonly #stateHandle: TopicHandle;
+
+  constructor(name: string, jobs: TopicPartitions, state: TopicPartitions) {
+    this.name = name;
+    this.session = jobs.session;
+    this.jobs = jobs;
+    this.#state = state;
+    this.#stateHandle = new TopicHandle(state, codecOf("bytes"));
+  }
+
+  get nowMs(): number {
+    return this.session.backend.machine.clock.wallMs();
+  }
+
+  get isDeleted(): boolean {
+    try {
+      return this.jobs.all.length + this.#state.all.length === 0;
+    } catch {
+      return true;
+    }
+  }
+
+  async stateEnd(signal: AbortSignal | undefined): Promise<number> {
+    return (await this.#state.withEnds(this.#state.at(0), signal)).ends[0]!;
+  }
+
+  /** A waiting job. */
+  enqueue({ headers = NONE, key = null, value }: RecordInput): PlacedRecord {
+    return { target: this.jobs.nextWithoutKey(undefined), input: { key, value, headers } };
+  }
+
+  put(key: string, value: Uint8Array | null): PlacedRecord {
+    return { target: this.#state.at(0), input: { key: utf8Of(key), value } };
+  }
+
+  expect(key: string, offset: number | null): Condition {
+    return { topic: null, target: this.#state.at(0), key: new SearchKey(utf8Of(key), key), expected: offset };
+  }
+
+  /** Fails with ConflictError if somebody has changed one of them since it was read. */
+  removal(entries: readonly Pick<StateEntry, "key" | "offset">[]): PlannedWrite {
+    return writeOf(
+      entries.map(({ key }) => this.put(key, null)),
+      entries.map(({ key, offset }) => this.expect(key, offset)),
+    );
+  }
+
+  write(write: PlannedWrite, signal?: AbortSignal): Promise<RecordAddress[]> {
+    return this.session.write(() => write, signal && { signal });
+  }
+
+  get(key: string, signal?: AbortSignal): Promise<StateEntry | null> {
+    return this.#stateHandle.get(key, { partition: 0, ...(signal && { signal }) }) as Promise<StateEntry | null>;
+  }
+
+  keys(options: KeysOptions): AsyncGenerator<string, void, undefined> {
+    return this.#stateHandle.keys({ ...options, partition: 0 });
+  }
+
+  entries(options: KeysOptions): AsyncGenerator<StateEntry, void, undefined> {
+    return this.#stateHandle.entries({ ...options, partition: 0 }) as AsyncGenerator<StateEntry, void, undefined>;
+  }
+}
+
+/** What one Queue object has: the topics are shared by all of its name. */
+export class QueueCodec {
+  readonly topics: QueueTopics;
+  readonly codec: AnyCodec;
+
+  constructor(topics: QueueTopics, codec: AnyCodec) {
+    this.topics = topics;
+    this.codec = withOwnBytes(codec);
+  }
+
+  /** Throws UsageError if the value cannot be decoded. */
+  decode({ headers = NONE, value }: RecordInput, partition: number, offset: number) {
+    const visible = headers.length === 0 ? headers : headers.filter(({ key }) => !key.startsWith(OWN_HEADERS));
+    const record = { offset, timestamp: 0, key: null, value, headers: visible } as Parameters<typeof decodeRecord>[2];
+    return decodeRecord(this.topics.jobs.name, partition, record, this.codec);
+  }
+}
+
+/** Atomic writes find a queue's topics here, without loading the workers' code. */
+export const QUEUES = new WeakMap<object, QueueCodec>();
+
+export function queueBehind(handle: unknown): QueueCodec {
+  const queue = QUEUES.get(handle as object);
+  if (queue === undefined) throw new UsageError("add: give a queue from `await db.queue(name)` first");
+  return queue;
+}

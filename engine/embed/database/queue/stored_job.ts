@@ -1,0 +1,126 @@
+/** How jobs are stored: as records of the jobs topic, and as values of the state topic. No I/O. */
+import type { RecordHeader, RecordInput } from "../../../core/model/records.ts";
+import { decodeExactly, encode } from "../../../core/wire/codec.ts";
+import {
+  NO_API_KEY,
+  array,
+  int64,
+  message,
+  nullableBytes,
+  nullableString,
+  nullableStruct,
+  string,
+} from "../../../core/wire/schema.ts";
+import { utf8Of } from "../../../io/text_bytes.ts";
+
+/** The headers with this prefix are the queue's, and handlers do not see them. */
+export const OWN_HEADERS = "millrace.job.";
+export const ID_HEADER = `${OWN_HEADERS}id`;
+/** Absent on the first. */
+export const ATTEMPT_HEADER = `${OWN_HEADERS}attempt`;
+
+/** The keys of the state topic begin with one of these. */
+export const Prefix = {
+  /** + time + "/" + a unique name: a StoredJob that waits for that time. */
+  DUE: "due/",
+  /** + the ID, percent-encoded + "/" + its last address: a StoredJob with an error. */
+  DEAD: "dead/",
+  /** + the ID: it has been added. */
+  ID: "id/",
+  /** + time + "/" + the ID: when the job with that ID was due. */
+  ADDED: "added/",
+  /** + name: the next StoredJob of a repeating job, which is also under DUE. */
+  REPEAT: "repeat/",
+  /** See outcomes.ts. */
+  OUTCOME: "outcome/",
+  FLOOR: "floor/",
+} as const;
+
+export interface Schedule {
+  readonly name: string;
+  /** One of these two is null or 0. */
+  readonly cron: string | null;
+  readonly everyMs: number;
+  readonly timezone: string | null;
+}
+
+export interface StoredJob extends RecordInput {
+  /** When it is due, or when it died. */
+  readonly atMs: number;
+  readonly error?: string | null;
+  readonly schedule?: Schedule | null;
+}
+
+/** The value follows one byte with this number. */
+const VERSION = 0;
+const DIGITS = String(Number.MAX_SAFE_INTEGER).length;
+
+const storedJob = message({
+  name: "StoredJob",
+  apiKey: NO_API_KEY,
+  type: "data",
+  versions: "0",
+  flexible: "0+",
+  fields: () => ({
+    atMs: int64(),
+    key: nullableBytes({ default: null }),
+    value: nullableBytes(),
+    headers: array({ key: string(), value: nullableBytes() }),
+    error: nullableString({ default: null }),
+    schedule: nullableStruct(
+      { name: string(), cron: nullableString(), everyMs: int64(), timezone: nullableString() },
+      { default: null },
+    ),
+  }),
+});
+
+export function encodeJob({ atMs, error = null, headers = [], key = null, schedule = null, value }: StoredJob) {
+  const body = encode(storedJob, VERSION, { atMs, key, value, headers, error, schedule });
+  return Buffer.concat([Uint8Array.of(VERSION), body]) as Uint8Array;
+}
+
+export function decodeJob(bytes: Uint8Array): StoredJob {
+  return decodeExactly(storedJob, bytes[0]!, bytes, 1);
+}
+
+/** Sorts like the number. */
+export function padded(number: number): string {
+  return String(number).padStart(DIGITS, "0");
+}
+
+export function timedKey(prefix: string, atMs: number, name: string): string {
+  return `${prefix}${padded(atMs)}/${name}`;
+}
+
+export function parseTimedKey(key: string): { readonly atMs: number; readonly name: string } {
+  const start = key.indexOf("/") + 1;
+  return { atMs: Number(key.slice(start, start + DIGITS)), name: key.slice(start + DIGITS + 1) };
+}
+
+export function deadPrefixOf(id: string): string {
+  return `${Prefix.DEAD}${encodeURIComponent(id)}/`;
+}
+
+/** It has no timestamp, so it gets that of its append. */
+export function withOwnHeaders({ headers = [], key = null, value }: RecordInput, id: string, attempt = 1): RecordInput {
+  const own: RecordHeader[] = [{ key: ID_HEADER, value: utf8Of(id) }];
+  if (attempt > 1) own.push({ key: ATTEMPT_HEADER, value: utf8Of(String(attempt)) });
+  return { key, value, headers: [...headers.filter((header) => !header.key.startsWith(OWN_HEADERS)), ...own] };
+}
+
+/** Null if it has none, or an empty one. */
+export function ownHeader({ headers = [] }: RecordInput, name: string): string | null {
+  const value = headers.findLast(({ key }) => key === name)?.value;
+  return value == null || value.length === 0 ? null : Buffer.from(value).toString();
+}
+
+export function attemptOf(record: RecordInput): number {
+  const attempt = Number(ownHeader(record, ATTEMPT_HEADER));
+  return Number.isSafeInteger(attempt) && attempt > 1 ? attempt : 1;
+}
+
+/** At least what the record takes in a batch. */
+export function sizeOf({ headers = [], key, value }: RecordInput): number {
+  const ofHeaders = headers.reduce((sum, header) => sum + 10 + 3 * header.key.length + (header.value?.length ?? 0), 0);
+  return (key?.length ?? 0) + (value?.length ?? 0) + ofHeaders;
+}

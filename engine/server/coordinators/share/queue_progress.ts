@@ -1,0 +1,45 @@
+import type { Offset } from "../../../core/model/offsets.ts";
+import type { Partition } from "../../../storage/partition/partition.ts";
+import { InFlight, RecordState } from "./in_flight.ts";
+import { isRefusal } from "./share_coordinator.ts";
+import { UNINITIALIZED } from "./share_state.ts";
+import type { ShareKey } from "./share_state.ts";
+import type { Refusal } from "./share_state_shard.ts";
+import type { Shares } from "./shares.ts";
+
+/** See DescribeQueue. */
+export interface QueueProgress {
+  readonly logStartOffset: number;
+  readonly startOffset: number;
+  readonly acquiredCount: number;
+  readonly available: readonly { readonly from: number; readonly to: number }[];
+}
+
+const NO_LIMITS = { recordsMax: Infinity, deliveriesMax: Infinity };
+
+/** For a partition of a job queue that this broker leads. */
+export async function queueProgress(shares: Shares, partition: Partition): Promise<QueueProgress | Refusal> {
+  const key = { groupId: partition.topic, topicId: partition.topicId, partition: partition.index };
+  const inFlight = shares.partitions.find(key)?.inFlight ?? (await storedInFlight(shares, key));
+  if (isRefusal(inFlight)) return inFlight;
+  const { logStartOffset } = partition.log;
+  const { lastStableOffset } = partition;
+  const free = inFlight.rangesIn(RecordState.AVAILABLE).map(({ first, last }) => ({ from: first, to: last + 1 }));
+  return {
+    logStartOffset,
+    startOffset: Math.max(logStartOffset, Math.min(inFlight.startOffset, lastStableOffset)),
+    acquiredCount: inFlight.rangesIn(RecordState.ACQUIRED).reduce((sum, { first, last }) => sum + last - first + 1, 0),
+    available: [...free, { from: inFlight.endOffset, to: lastStableOffset }]
+      .map(({ from, to }) => ({ from: Math.max(from, logStartOffset), to: Math.min(to, lastStableOffset) }))
+      .filter(({ from, to }) => from < to),
+  };
+}
+
+async function storedInFlight({ states }: Shares, key: ShareKey): Promise<InFlight | Refusal> {
+  await states.ensureTopic();
+  const summary = await states.readSummary(key);
+  if (isRefusal(summary)) return summary;
+  if (summary === null || summary.startOffset === UNINITIALIZED) return new InFlight(0 as Offset, [], () => NO_LIMITS);
+  const state = await states.read(key, UNINITIALIZED);
+  return isRefusal(state) ? state : new InFlight(state.startOffset, state.spans, () => NO_LIMITS);
+}
