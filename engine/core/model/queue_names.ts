@@ -2,6 +2,9 @@
 const JOBS_PREFIX = "millrace-queue.";
 const STATE_PREFIX = "millrace-queue-state.";
 
+/** Only its workers delete a job. */
+export const KEEP_JOBS = { "cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1" } as const;
+
 /** Also the name of its share group. */
 export function jobsTopicOf(queue: string): string {
   return JOBS_PREFIX + queue;

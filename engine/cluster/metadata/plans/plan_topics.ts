@@ -1,6 +1,7 @@
 import type { Uuid } from "../../../core/base/uuid.ts";
 import { ZERO_UUID } from "../../../core/base/uuid.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
+import { KEEP_JOBS, queueOf } from "../../../core/model/queue_names.ts";
 import { PARTITIONS_PER_REQUEST_MAX } from "../../../core/model/limits.ts";
 import {
   METADATA_TOPIC_NAME, REMOTE_METADATA_TOPIC, collisionKey, isInternalTopic, topicNameInvalidReason,
@@ -154,7 +155,9 @@ function requestedConfigs(topic: TopicRequest): Map<string, string> {
     const text = `Null value not supported for topic configs: ${nulls.join(",")}`;
     throw new Refusal(ErrorCode.INVALID_CONFIG, text);
   }
-  return new Map(topic.configs.map((config) => [config.name, config.value!]));
+  // A producer may create a queue's topic long before any worker opens it.
+  const defaults = queueOf(topic.name) === null ? [] : Object.entries(KEEP_JOBS);
+  return new Map([...defaults, ...topic.configs.map((config) => [config.name, config.value!] as const)]);
 }
 
 function assignedPartitions(context: PlanContext, topic: TopicRequest): PartitionImage[] {

@@ -14,7 +14,7 @@ export const JOB_OPTIONS = { id: null, delay: null, at: null, headers: null };
 export const JOB_BYTES_MAX = 1 << 20;
 const ID_BYTES_MAX = 1_024;
 /** The last time that a Date can have. */
-const TIME_MS_MAX = 8.64e15;
+export const TIME_MS_MAX = 8.64e15;
 const PRESENT = new Uint8Array(0);
 
 export interface PlannedJob {

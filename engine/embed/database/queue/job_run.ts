@@ -4,7 +4,7 @@ import type { RecordInput } from "../../../core/model/records.ts";
 import type { Job, RecordAddress } from "../api.ts";
 import { AtomicBuilder } from "../atomic_write.ts";
 import type { PlannedWrite } from "../backend.ts";
-import { JOB_BYTES_MAX, delayed, idOfAddress } from "./add_jobs.ts";
+import { JOB_BYTES_MAX, TIME_MS_MAX, delayed, idOfAddress } from "./add_jobs.ts";
 import { Outcome } from "./outcomes.ts";
 import type { Outcomes } from "./outcomes.ts";
 import { writeOf } from "./queue_topics.ts";
@@ -50,7 +50,7 @@ export class JobRun {
   }
 
   get outcome(): Outcome {
-    return (this.#outcome ??= new Outcome(this.#outcomes, this.delivery.record.offset));
+    return (this.#outcome ??= new Outcome(this.#outcomes, this.delivery.leaderEpoch, this.delivery.record.offset));
   }
 
   get signal(): AbortSignal {
@@ -92,7 +92,7 @@ export class JobRun {
       return;
     }
     const next: RecordInput = withOwnHeaders(record, this.id, this.attempt + 1);
-    const dueMs = topics.nowMs + delayMs;
+    const dueMs = Math.min(topics.nowMs + delayMs, TIME_MS_MAX);
     await this.outcome.settle(writeOf([delayMs === 0 ? topics.enqueue(next) : delayed(topics, next, dueMs)]));
     if (delayMs > 0) topics.onDue(dueMs);
   }

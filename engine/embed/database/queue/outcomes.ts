@@ -4,7 +4,9 @@
  * key counts how often a handler has started after the first delivery.
  *
  * The keys of finished records are deleted. A worker that was paused might write after that, so the deletion raises the
- * partition's FLOOR, below which every record counts as settled. Every outcome depends on the floor that it has seen.
+ * partition's FLOOR, up to which every record counts as settled. Every outcome depends on the floor that it has seen.
+ *
+ * A log that has lost records gives their offsets to new jobs, so keys and floors begin with the record's leader epoch.
  */
 import { ConflictError } from "../../../database/conflict_error.ts";
 import { utf8Of } from "../../../io/text_bytes.ts";
@@ -22,7 +24,7 @@ interface Seen {
   readonly text: string;
 }
 
-const ABSENT: Seen = { offset: null, text: "0" };
+const ABSENT: Seen = { offset: null, text: "" };
 
 function seen(entry: StateEntry | null): Seen {
   return entry === null ? ABSENT : { offset: entry.offset, text: Buffer.from(entry.value).toString() };
@@ -47,12 +49,15 @@ export class Outcomes {
   async sweep(startOffset: number): Promise<void> {
     const { floorKey, prefix, topics } = this;
     for (;;) {
-      const keys = await Array.fromAsync(
-        topics.keys({ prefix, before: prefix + padded(startOffset), limit: SWEEP_KEYS_MAX }),
-      );
+      const keys: string[] = [];
+      for await (const key of topics.keys({ prefix, limit: SWEEP_KEYS_MAX })) {
+        if (Number(key.slice(key.lastIndexOf("/") + 1)) >= startOffset) break;
+        keys.push(key);
+      }
       if (keys.length === 0) return;
       const floor = seen(await topics.get(floorKey));
-      const raised = topics.put(floorKey, utf8Of(String(Math.max(startOffset, Number(floor.text)))));
+      const last = keys.at(-1)!;
+      const raised = topics.put(floorKey, utf8Of(last > floor.text ? last : floor.text));
       const tombstones = keys.map((key) => topics.put(key, null));
       await topics.write(writeOf([raised, ...tombstones], [topics.expect(floorKey, floor.offset)]));
       if (keys.length < SWEEP_KEYS_MAX) return;
@@ -63,18 +68,16 @@ export class Outcomes {
 /** Of one record, as one delivery sees it. */
 export class Outcome {
   readonly #all: Outcomes;
-  readonly #offset: number;
   readonly #key: string;
   #own = ABSENT;
 
-  constructor(all: Outcomes, offset: number) {
+  constructor(all: Outcomes, leaderEpoch: number, offset: number) {
     this.#all = all;
-    this.#offset = offset;
-    this.#key = all.prefix + padded(offset);
+    this.#key = `${all.prefix}${padded(leaderEpoch)}/${padded(offset)}`;
   }
 
   get isSettled(): boolean {
-    return this.#own.text === SETTLED || this.#offset < Number(this.#all.floor.text);
+    return this.#own.text === SETTLED || this.#key <= this.#all.floor.text;
   }
 
   /** How many handlers have started, and were never heard of again. The first delivery does not count. */

@@ -1,5 +1,5 @@
 import { UsageError } from "../../../core/model/errors.ts";
-import { jobsTopicOf, stateTopicOf } from "../../../core/model/queue_names.ts";
+import { KEEP_JOBS, jobsTopicOf, stateTopicOf } from "../../../core/model/queue_names.ts";
 import { topicNameInvalidReason } from "../../../core/model/topic_name.ts";
 import { requireKnown } from "../../../database/options.ts";
 import { untilAborted } from "../../../io/async/wait.ts";
@@ -26,13 +26,7 @@ import { WorkerHandle } from "./worker.ts";
 
 /** A broker frees whole segments, and compacts only those that it has closed. */
 const SEGMENTS = { "segment.bytes": String(64 << 20), "segment.ms": "600000" };
-const JOBS_CONFIG = {
-  ...SEGMENTS,
-  "cleanup.policy": "delete",
-  "retention.ms": "-1",
-  "retention.bytes": "-1",
-  "max.message.bytes": String(2 << 20),
-};
+const JOBS_CONFIG = { ...SEGMENTS, ...KEEP_JOBS, "max.message.bytes": String(2 << 20) };
 /** A job that a Kafka producer has compressed is stored here without compression. */
 const STATE_CONFIG = {
   ...SEGMENTS,

@@ -6,6 +6,7 @@ import type { RepeatOptions } from "../api.ts";
 import { requireAtMostOne, requireCount } from "../arguments.ts";
 import type { PlacedRecord } from "../backend.ts";
 import { encodeText } from "../record_format.ts";
+import { TIME_MS_MAX } from "./add_jobs.ts";
 import { writeOf } from "./queue_topics.ts";
 import type { QueueTopics } from "./queue_topics.ts";
 import { Prefix, decodeJob, encodeJob, timedKey } from "./stored_job.ts";
@@ -17,6 +18,7 @@ export function scheduleOf(name: string, options: RepeatOptions, nowMs: number):
   requireAtMostOne(options, ["timezone", "every"]);
   if (cron === null && every === undefined) throw new UsageError('repeat: give { cron: "0 9 * * *" } or { every: ms }');
   requireCount("every", every, 1);
+  if (nowMs + (every ?? 0) > TIME_MS_MAX) throw new UsageError("every: this is after the last Date: give milliseconds");
   if (cron !== null) encodeText("cron", cron);
   // Any process may compute the next time, so none may use its own zone.
   const schedule = { name, cron, everyMs: every ?? 0, timezone: cron === null ? null : (timezone ?? "UTC") };

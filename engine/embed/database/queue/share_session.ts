@@ -3,7 +3,9 @@ import { ConnectionLost } from "../../../cluster/client/connection_lost.ts";
 import { refuseError } from "../../../cluster/client/coordinators.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
 import type { Offset } from "../../../core/model/offsets.ts";
+import { leaderEpochOf, nextOffsetOf } from "../../../core/model/record_batch.ts";
 import type { StoredRecord } from "../../../core/model/records.ts";
+import { describeQueueRequest } from "../../../core/wire/api/1007_describe_queue.ts";
 import { shareFetchRequest, shareFetchResponse } from "../../../core/wire/api/78_share_fetch.ts";
 import { shareAcknowledgeRequest, shareAcknowledgeResponse } from "../../../core/wire/api/79_share_acknowledge.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
@@ -27,11 +29,14 @@ const RECORD_LIMIT_MODE = 1;
 const RENEWALS_PER_LEASE = 5;
 const EPOCH_MAX = 2 ** 31 - 1;
 const CLOSE_MS_MAX = 5_000;
+const NO_QUEUES = "has no job queues: upgrade it to Millrace 0.4 or later, or move the partition";
 
 /** One record that this worker has acquired. */
 export interface Delivery {
   readonly session: ShareSession;
   readonly record: StoredRecord;
+  /** Of the record's batch. */
+  readonly leaderEpoch: number;
   readonly deliveryCount: number;
 }
 
@@ -204,8 +209,11 @@ export class ShareSession {
   }
 
   #call<Result>(send: (client: Client) => Promise<Result>): Promise<Result> {
+    const { name } = this.route;
     const onOwnClient = (client: Client): Promise<Result> => {
       this.#client ??= client;
+      // It would start the group at the latest job, and drop jobs at its delivery limit.
+      if (client.versionOf(describeQueueRequest) < 0) throw new ConnectionLost(`the leader of ${name} ${NO_QUEUES}`);
       if (client === this.#client && !this.isEnded) return send(client);
       client.close();
       throw new ConnectionLost("the connection of the share session is closed");
@@ -233,6 +241,7 @@ export class ShareSession {
       damaged: (offset, reason) => damaged(wish, offset, reason),
     });
     const deliveries: Delivery[] = [];
+    let batchAt = 0;
     let record: StoredRecord | null = null;
     for (const { deliveryCount, firstOffset, lastOffset } of ranges) {
       for (let offset = firstOffset; offset <= lastOffset; offset++) {
@@ -240,10 +249,14 @@ export class ShareSession {
           record = records.next();
           if (record === null && !records.isAtEnd) await records.unpackOffLoop();
         }
+        // A lease that has run out can return to the fetch of this session, which is as good as a renewal.
+        if (this.#held.has(offset) || this.#acknowledgements.has(offset)) continue;
         if (record?.offset !== offset) this.#acknowledgements.set(offset, Acknowledgement.GAP);
         else {
           this.#held.add(offset);
-          deliveries.push({ session: this, record, deliveryCount });
+          while (nextOffsetOf(bytes, run.spans[batchAt]!.start) <= offset) batchAt++;
+          const leaderEpoch = leaderEpochOf(bytes, run.spans[batchAt]!.start);
+          deliveries.push({ session: this, record, leaderEpoch, deliveryCount });
         }
       }
     }

@@ -4,6 +4,7 @@ import { decodeExactly, encode } from "../../../core/wire/codec.ts";
 import {
   NO_API_KEY,
   array,
+  bytes,
   int64,
   message,
   nullableBytes,
@@ -65,7 +66,7 @@ const storedJob = message({
     atMs: int64(),
     key: nullableBytes({ default: null }),
     value: nullableBytes(),
-    headers: array({ key: string(), value: nullableBytes() }),
+    headers: array({ key: bytes(), value: nullableBytes() }),
     error: nullableString({ default: null }),
     schedule: nullableStruct(
       { name: string(), cron: nullableString(), everyMs: int64(), timezone: nullableString() },
@@ -75,12 +76,15 @@ const storedJob = message({
 });
 
 export function encodeJob({ atMs, error = null, headers = [], key = null, schedule = null, value }: StoredJob) {
-  const body = encode(storedJob, VERSION, { atMs, key, value, headers, error, schedule });
+  // A string of the protocol is shorter than a header's name may be.
+  const pairs = headers.map((header) => ({ ...header, key: utf8Of(header.key) }));
+  const body = encode(storedJob, VERSION, { atMs, key, value, headers: pairs, error, schedule });
   return Buffer.concat([Uint8Array.of(VERSION), body]) as Uint8Array;
 }
 
-export function decodeJob(bytes: Uint8Array): StoredJob {
-  return decodeExactly(storedJob, bytes[0]!, bytes, 1);
+export function decodeJob(stored: Uint8Array): StoredJob {
+  const job = decodeExactly(storedJob, stored[0]!, stored, 1);
+  return { ...job, headers: job.headers.map((header) => ({ ...header, key: Buffer.from(header.key).toString() })) };
 }
 
 /** Sorts like the number. */

@@ -7,7 +7,7 @@ import type { QueueTopics } from "./queue_topics.ts";
 import type { ShareLink } from "./share_link.ts";
 import { Prefix, padded, parseTimedKey } from "./stored_job.ts";
 
-export const ID_KEPT_MS = 86_400_000;
+const ID_KEPT_MS = 86_400_000;
 const IDS_MAX = 2_000;
 
 /** Rejects with ConflictError if another process sweeps too. */
@@ -16,8 +16,9 @@ export async function sweep(topics: QueueTopics, openShares: () => Promise<Share
   shares.routes.renewIfOld();
   for (const route of shares.routes.partitions) {
     const { logStartOffset, startOffset } = await shares.progress(route);
-    await new Outcomes(topics, route.index).sweep(startOffset);
+    // This comes first, because a disk that is nearly full refuses tombstones.
     if (startOffset > logStartOffset) await topics.jobs.all[route.index]?.deleteBefore(startOffset);
+    await new Outcomes(topics, route.index).sweep(startOffset);
   }
   await forgetIds(topics);
 }

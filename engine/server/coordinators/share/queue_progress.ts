@@ -1,8 +1,8 @@
 import type { Offset } from "../../../core/model/offsets.ts";
 import type { Partition } from "../../../storage/partition/partition.ts";
 import { InFlight, RecordState } from "./in_flight.ts";
+import { rewindToLog } from "./queue_state.ts";
 import { isRefusal } from "./share_coordinator.ts";
-import { UNINITIALIZED } from "./share_state.ts";
 import type { ShareKey } from "./share_state.ts";
 import type { Refusal } from "./share_state_shard.ts";
 import type { Shares } from "./shares.ts";
@@ -20,7 +20,7 @@ const NO_LIMITS = { recordsMax: Infinity, deliveriesMax: Infinity };
 /** For a partition of a job queue that this broker leads. */
 export async function queueProgress(shares: Shares, partition: Partition): Promise<QueueProgress | Refusal> {
   const key = { groupId: partition.topic, topicId: partition.topicId, partition: partition.index };
-  const inFlight = shares.partitions.find(key)?.inFlight ?? (await storedInFlight(shares, key));
+  const inFlight = shares.partitions.find(key)?.inFlight ?? (await storedInFlight(shares, key, partition));
   if (isRefusal(inFlight)) return inFlight;
   const { logStartOffset } = partition.log;
   const { lastStableOffset } = partition;
@@ -35,11 +35,10 @@ export async function queueProgress(shares: Shares, partition: Partition): Promi
   };
 }
 
-async function storedInFlight({ states }: Shares, key: ShareKey): Promise<InFlight | Refusal> {
+async function storedInFlight({ states }: Shares, key: ShareKey, partition: Partition): Promise<InFlight | Refusal> {
   await states.ensureTopic();
-  const summary = await states.readSummary(key);
-  if (isRefusal(summary)) return summary;
-  if (summary === null || summary.startOffset === UNINITIALIZED) return new InFlight(0 as Offset, [], () => NO_LIMITS);
-  const state = await states.read(key, UNINITIALIZED);
-  return isRefusal(state) ? state : new InFlight(state.startOffset, state.spans, () => NO_LIMITS);
+  const state = await rewindToLog(states, key, partition);
+  return isRefusal(state)
+    ? state
+    : new InFlight(state?.startOffset ?? (0 as Offset), state?.spans ?? [], () => NO_LIMITS);
 }

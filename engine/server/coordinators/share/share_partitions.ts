@@ -3,18 +3,22 @@ import type { Cancel } from "../../../io/clock.ts";
 import { groupConfig } from "../../../cluster/metadata/configs/group_configs.ts";
 import { resetDurationMs } from "../../../core/config/group_config.ts";
 import { queueOf } from "../../../core/model/queue_names.ts";
+import type { Partition } from "../../../storage/partition/partition.ts";
 import { deadLetterTopicOf } from "./dead_letter.ts";
 import { DeadLetterWriter } from "./dead_letter_writer.ts";
 import type { DeadLetterCounts } from "./dead_letter_writer.ts";
+import { rewindToLog } from "./queue_state.ts";
+import { isRefusal } from "./share_coordinator.ts";
 import type { ShareCoordinator, ShareCoordinatorOptions } from "./share_coordinator.ts";
 import { SharePartition } from "./share_partition.ts";
 import type { Persister, ShareRules } from "./share_partition.ts";
 import { shareKeyText } from "./share_state.ts";
 import type { ShareKey } from "./share_state.ts";
+import type { ShareStates } from "./share_states.ts";
 
 export interface SharePartitionsOptions extends ShareCoordinatorOptions {
   readonly coordinator: ShareCoordinator;
-  readonly states: Persister;
+  readonly states: ShareStates;
 }
 
 /**
@@ -74,7 +78,7 @@ export class SharePartitions {
       key,
       partition,
       clock,
-      persister: states,
+      persister: queueOf(key.groupId) === null ? states : queuePersister(states, partition),
       rules: this.#rulesFor(key.groupId),
       newDeadLetterWriter: (onDone) => {
         const [counts, busy] = [this.deadLetterCounts, this.#busyWriters];
@@ -136,6 +140,16 @@ export class SharePartitions {
       offsetReset: offsetReset(config.text("share.auto.offset.reset")),
     };
   }
+}
+
+function queuePersister(states: ShareStates, partition: Partition): Persister {
+  return {
+    write: (key, planned) => states.write(key, planned),
+    async read(key, leaderEpoch) {
+      const rewound = await rewindToLog(states, key, partition);
+      return isRefusal(rewound) ? rewound : states.read(key, leaderEpoch);
+    },
+  };
 }
 
 function offsetReset(text: string): ShareRules["offsetReset"] {

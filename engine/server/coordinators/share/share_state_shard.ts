@@ -9,6 +9,7 @@ import type { Cancel, Clock } from "../../../io/clock.ts";
 import type { Logger } from "../../../io/logger.ts";
 import type { MetadataImage } from "../../../cluster/metadata/image.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
+import { queueOf } from "../../../core/model/queue_names.ts";
 import type { Offset } from "../../../core/model/offsets.ts";
 import { WireError } from "../../../core/wire/wire_error.ts";
 import { RecordState } from "./in_flight.ts";
@@ -174,7 +175,8 @@ export class ShareStateShard implements StateMachine {
     return [snapshotRecord(key, {
       snapshotEpoch: known === null ? 0 : known.snapshotEpoch + 1,
       stateEpoch,
-      leaderEpoch: 0,
+      // No leader has written it, which `rewindToLog` must be able to tell.
+      leaderEpoch: queueOf(key.groupId) === null ? 0 : UNINITIALIZED,
       startOffset,
       deliveryCompleteCount: startOffset === UNINITIALIZED ? UNINITIALIZED : 0,
       createdMs: nowMs,

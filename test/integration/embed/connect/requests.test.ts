@@ -107,6 +107,15 @@ describe("ACLs", () => {
     return { db, a: await db.topic("a"), b: await db.topic("b"), address, stored };
   }
 
+  test("a worker needs READ on its queue's topic and group, and counts on the topic", async () => {
+    const ofTopic = await (await without("topic", "READ", "millrace-queue.q")).db.queue("q");
+    await ofTopic.add(1);
+    expect(await codeOf(ofTopic.counts())).toBe(TOPIC_DENIED);
+    expect(await codeOf(ofTopic.work(() => {}).then(({ closed }) => closed))).toBe(TOPIC_DENIED);
+    const ofGroup = await (await without("group", "READ", "millrace-queue.q")).db.queue("q");
+    expect(await codeOf(ofGroup.work(() => {}))).toBe("GROUP_AUTHORIZATION_FAILED");
+  });
+
   test("without READ there is no lookup, listing or condition, but an append", async () => {
     const { a, b, db, stored } = await without("topic", "READ", "a");
     const calls = [

@@ -2,7 +2,8 @@
 import { describe, expect, test } from "bun:test";
 import type { MonotonicMs, Offset } from "../../../../../engine/core/model/offsets.ts";
 import { Acknowledgement, InFlight, RecordState } from "../../../../../engine/server/coordinators/share/in_flight.ts";
-import type { AcknowledgedRange, OffsetRange } from "../../../../../engine/server/coordinators/share/in_flight.ts";
+import type { AcknowledgedRange, OffsetRange, StoredSpan } from "../../../../../engine/server/coordinators/share/in_flight.ts";
+import { combineSpans } from "../../../../../engine/server/coordinators/share/share_state.ts";
 import { Dice } from "../../../../support/wire/random_values.ts";
 
 const LIMITS = { recordsMax: 20, deliveriesMax: 3 };
@@ -239,4 +240,31 @@ test.each([true, false])("a fetch ends with the batch that fills the window (rec
   const window = new InFlight(0 as Offset, [], () => ({ recordsMax: 10, deliveriesMax: 5 }));
   const got = window.acquire("a", [range(0, 7), range(8, 15), range(16, 23)], 500, isStrict, ms(50));
   expect([got.at(-1)!.last, window.endOffset]).toEqual([isStrict ? 9 : 15, 16] as Offset[]);
+});
+
+describe("the window of a job queue", () => {
+  const ofQueue = () => new InFlight(at(0), [], () => ({ recordsMax: 20, deliveriesMax: 2 ** 31 - 1, isQueue: true }));
+
+  test("grows past a record that is held, while its spans and the stored ones stay few", () => {
+    const window = ofQueue();
+    let stored: readonly StoredSpan[] = [];
+    window.acquire("slow", [range(0, 0)], 1, true, ms(9));
+    for (let offset = 1; offset < 1_000; offset += 2) {
+      window.archive(range(offset, offset));
+      expect(window.acquire("a", [range(offset + 1, offset + 1)], 1, true, ms(9))).toHaveLength(1);
+      const outcome = window.acknowledge("a", [ack(offset + 1, offset + 1, ACCEPT)], ms(9));
+      stored = combineSpans(stored, outcome.ok ? outcome.changed : [], window.startOffset);
+    }
+    expect([window.stored().length, stored]).toMatchObject([2, [range(1, 1_000)]]);
+    expect(window.acquire("a", [range(1_001, 2_000)], 100, true, ms(9))).toMatchObject([range(1_001, 1_019)]);
+  });
+
+  test("never gives up a record, and its delivery count stays within 16 bits", () => {
+    const window = ofQueue();
+    for (let delivery = 0; delivery < 33_000; delivery++) {
+      window.acquire("a", [range(0, 0)], 1, true, ms(9));
+      window.release("a");
+    }
+    expect(window.stored()).toEqual([{ ...range(0, 0), state: RecordState.AVAILABLE, deliveryCount: 32_767 }]);
+  });
 });
