@@ -16,6 +16,7 @@ const SUITES: Readonly<Record<string, string>> = {
   "follower-memory": "memory of a broker that follows 10,000 partitions",
   database: "openDatabase beside SQLite",
   connect: "connect beside other JavaScript clients and Valkey, on Bun and Deno",
+  queue: "db.queue beside BullMQ on Valkey",
   runtimes: "the installed package on Node.js and Deno, beside Bun",
   registry: "the schema registry beside Karapace",
   zookeeper: "an ensemble beside Apache ZooKeeper",

@@ -1,4 +1,4 @@
-/** The servers of suites/connect.ts. */
+/** The servers of suites/connect.ts and suites/queue.ts. */
 import { join } from "node:path";
 import { Cluster } from "../../engine/cluster/client/cluster.ts";
 import { formatProperties } from "../../engine/core/config/properties.ts";
@@ -17,23 +17,27 @@ export interface Server extends AsyncDisposable {
   readonly address: string;
 }
 
+export interface SingleServer extends Server {
+  readonly pid: number;
+}
+
 function startBroker(properties: Record<string, string>, place: { dir?: string } = {}): Promise<Target> {
   return startMillrace({ flush: "commit", dirRoot: null, properties, environment: {}, bunArguments: [], ...place });
 }
 
-export async function oneNode(): Promise<Server> {
-  const { port, stop } = await startBroker({ "group.initial.rebalance.delay.ms": "0" });
-  return { address: `127.0.0.1:${port}`, [Symbol.asyncDispose]: stop };
+export async function oneNode(): Promise<SingleServer> {
+  const { pid, port, stop } = await startBroker({ "group.initial.rebalance.delay.ms": "0" });
+  return { address: `127.0.0.1:${port}`, pid, [Symbol.asyncDispose]: stop };
 }
 
-export async function valkey(): Promise<Server> {
+export async function valkey(fsync: "always" | "everysec" = "always", ...more: string[]): Promise<SingleServer> {
   const [bin, port] = [await fromCondaForge("valkey", ["valkey-server"]), freePort()];
-  const settings = ["--bind", "127.0.0.1", "--port", String(port), "--appendonly", "yes", "--appendfsync", "always"];
-  const program = await startPeer("Valkey", [join(bin, "valkey-server"), ...settings], {
+  const settings = ["--bind", "127.0.0.1", "--port", String(port), "--appendonly", "yes", "--appendfsync", fsync];
+  const program = await startPeer("Valkey", [join(bin, "valkey-server"), ...settings, ...more], {
     cwd: newDir(null, "valkey"),
     untilReady: (started) => started.waitFor(/Ready to accept/, 60_000),
   });
-  return { address: `127.0.0.1:${port}`, [Symbol.asyncDispose]: () => program.kill() };
+  return { address: `127.0.0.1:${port}`, pid: program.pid, [Symbol.asyncDispose]: () => program.kill() };
 }
 
 /** Clients and replicas reach each node through a delay. `leaders` are those of the topic "latency". */
