@@ -11,6 +11,7 @@ const COMMANDS: Commands = {
   produce: async () => (await import("../tools/admin/records/produce.ts")).produceCommand,
   consume: async () => (await import("../tools/admin/records/consume.ts")).consumeCommand,
   groups: async () => (await import("../tools/admin/groups/groups.ts")).groupsCommand,
+  queues: async () => (await import("../tools/admin/queues/queues.ts")).queuesCommand,
   configs: async () => (await import("../tools/admin/configs/configs.ts")).configsCommand,
   acls: async () => (await import("../tools/admin/security/acls.ts")).aclsCommand,
   "delegation-tokens": async () =>
@@ -40,7 +41,7 @@ const COMMANDS: Commands = {
 
 const HELP_GROUPS: HelpGroups = {
   Servers: ["serve", "format", "zookeeper"],
-  Messaging: ["topics", "produce", "consume", "groups", "get-offsets", "delete-records", "transactions"],
+  Messaging: ["topics", "produce", "consume", "groups", "queues", "get-offsets", "delete-records", "transactions"],
   Cluster: [
     "cluster",
     "configs",

@@ -68,7 +68,7 @@ export function decodedRecordJson(
   return `${head},${member("key")},${member("value")},${JSON.stringify(about).slice(1)}`;
 }
 
-function jsonBytes(bytes: Uint8Array | null): string | { base64: string } | null {
+export function jsonBytes(bytes: Uint8Array | null): string | { base64: string } | null {
   if (bytes === null) return null;
   try {
     return fromUtf8.decode(bytes);

@@ -7,6 +7,7 @@ import type { Entry } from "./coverage.ts";
 export const USAGE_ONLY: readonly string[] = [
   "tools/admin/configs/",
   "tools/admin/groups/",
+  "tools/admin/queues/",
   "tools/admin/records/",
   "tools/admin/security/",
   "tools/admin/topics/",

@@ -43,14 +43,14 @@ const SELECTION = { id: null, all: null, signal: null };
 const NO_OPTIONS = {};
 
 /** What all Queue objects of one name and one database handle share. */
-class OpenQueue {
+export class OpenQueue {
   readonly topics: QueueTopics;
-  readonly upkeep: Upkeep;
+  readonly upkeep: Upkeep | null;
   #shares: Promise<ShareLink> | null = null;
 
-  constructor(topics: QueueTopics) {
+  constructor(topics: QueueTopics, hasUpkeep = true) {
     this.topics = topics;
-    this.upkeep = new Upkeep(topics, () => this.shares());
+    this.upkeep = hasUpkeep ? new Upkeep(topics, () => this.shares()) : null;
   }
 
   shares(): Promise<ShareLink> {
@@ -135,7 +135,7 @@ export class QueueHandle implements Api.Queue<unknown> {
     const start = async (): Promise<WorkerHandle> => {
       const worker = new WorkerHandle(this.#queue, await this.#open.shares(), handler, rules);
       await worker.start();
-      this.#open.upkeep.volunteer();
+      this.#open.upkeep?.volunteer();
       return worker;
     };
     return this.#run(start, rules, null);

@@ -1,4 +1,5 @@
 import { Cluster } from "../../../cluster/client/cluster.ts";
+import type { TopicPlace } from "../../../cluster/client/cluster.ts";
 import type { ClientSecurity } from "../../../cluster/client/client_security.ts";
 import type { Uuid } from "../../../core/base/uuid.ts";
 import { Codec } from "../../../core/model/compression.ts";
@@ -131,11 +132,21 @@ export class RemoteBackend implements Backend {
       const place = (await findTopic(link, operation, name)) ?? (await createTopic(link, operation, name, wish));
       wish.verify(place.leaders.length);
       if (Object.keys(wish.configs ?? {}).length > 0) await applyConfigs(operation, name, wish.configs!);
-      const create = (): RemoteTopic => new RemoteTopic(link, this.#readers, this.#positions, place);
-      const topic = this.#topics.getOrInsertComputed(place.id, create);
-      topic.routes.take(place);
-      return topic;
+      return this.#topicAt(place);
     });
+  }
+
+  /** Null if there is none. */
+  async existingTopic(name: string): Promise<RemoteTopic | null> {
+    const place = await this.#link.operations.run((operation) => findTopic(this.#link, operation, name));
+    return place && this.#topicAt(place);
+  }
+
+  #topicAt(place: TopicPlace): RemoteTopic {
+    const create = (): RemoteTopic => new RemoteTopic(this.#link, this.#readers, this.#positions, place);
+    const topic = this.#topics.getOrInsertComputed(place.id, create);
+    topic.routes.take(place);
+    return topic;
   }
 
   topicNames(): Promise<string[]> {

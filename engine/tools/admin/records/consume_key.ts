@@ -1,23 +1,18 @@
 /** `millrace consume --key`: the library's reader, which uses the broker's key index, or scans on Apache Kafka. */
-import { Codec } from "../../../core/model/compression.ts";
 import type { StoredRecord } from "../../../core/model/records.ts";
 import { SearchKey } from "../../../database/keys/index_part.ts";
 import { FollowStop } from "../../../database/reader/follow_stop.ts";
 import type { FetchedRecord } from "../../../database/records.ts";
 import { followRanges } from "../../../embed/database/reads/follow_ranges.ts";
 import { readRanges } from "../../../embed/database/reads/read_ranges.ts";
-import { RemoteBackend } from "../../../embed/database/remote/remote_backend.ts";
 import { Session } from "../../../embed/database/session.ts";
 import { TopicPartitions } from "../../../embed/database/topic_partitions.ts";
-import { systemMachine } from "../../../embed/machine.ts";
 import { ignore } from "../../../io/async/wait.ts";
-import { SYSTEM_DIALER } from "../../../io/runtime/dialer.ts";
 import { utf8Of } from "../../../io/text_bytes.ts";
 import type { FetchedRecords } from "../../client/fetch_loop.ts";
 import type { Connection } from "../../shell/connection_flags.ts";
+import { connectBackend } from "../library_backend.ts";
 import type { OffsetRange } from "./consume_range.ts";
-
-const SILENCE_MS_MAX = 30_000;
 
 export interface KeyReading extends OffsetRange {
   readonly topic: string;
@@ -29,14 +24,7 @@ export interface KeyReading extends OffsetRange {
 
 export async function* recordsOfKey(connection: Connection, reading: KeyReading): AsyncGenerator<FetchedRecords> {
   const { ends, follows, idleMs, starts } = reading;
-  const machine = systemMachine(undefined);
-  const server = { dialer: SYSTEM_DIALER, ...connection.security, servers: connection.servers };
-  const timeoutMs = follows && idleMs === Infinity ? Infinity : SILENCE_MS_MAX;
-  const backend = await RemoteBackend.connect(machine, server, {
-    clientId: "millrace-cli",
-    codec: Codec.none,
-    timeoutMs,
-  });
+  const backend = await connectBackend(connection, follows && idleMs === Infinity ? Infinity : undefined);
   const session = new Session(backend);
   let cancelTimer = ignore;
   try {
@@ -59,7 +47,7 @@ export async function* recordsOfKey(connection: Connection, reading: KeyReading)
         cancelTimer = ignore;
         yield { partition, records: records.map(withKey) };
       } else if (cancelTimer === ignore && idleMs !== Infinity) {
-        cancelTimer = machine.clock.after(idleMs, () => idle.abort());
+        cancelTimer = backend.machine.clock.after(idleMs, () => idle.abort());
       }
     }
   } finally {
