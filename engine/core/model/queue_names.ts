@@ -5,6 +5,10 @@ const STATE_PREFIX = "millrace-queue-state.";
 /** Only its workers delete a job. */
 export const KEEP_JOBS = { "cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1" } as const;
 
+/** The keys of the state topic that are delayed jobs, and dead ones. */
+export const DUE_PREFIX = "due/";
+export const DEAD_PREFIX = "dead/";
+
 /** Also the name of its share group. */
 export function jobsTopicOf(queue: string): string {
   return JOBS_PREFIX + queue;

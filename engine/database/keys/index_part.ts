@@ -51,6 +51,12 @@ export interface KeyRange {
   readonly isReverse: boolean;
 }
 
+/** The first key after all that have this prefix, or null if there is none. */
+export function prefixEnd(prefix: BinaryKey): BinaryKey | null {
+  // UTF-8 never uses the byte 0xff, so the last byte of a prefix has a successor.
+  return prefix === "" ? null : prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1);
+}
+
 export type LatestOfKey = readonly [key: BinaryKey, location: RecordLocation];
 
 /** Visits the keys of one part in the direction of a range. It is valid until the part's next use. */

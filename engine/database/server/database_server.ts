@@ -10,6 +10,7 @@ import type { OwnedPartition } from "../owned_partition.ts";
 import { SharedEngine } from "../shared_engine.ts";
 import { cleanUp } from "../space/clean_up.ts";
 import { spendReserveIfFullSoon } from "../space/reserve.ts";
+import { countKeys } from "./count_keys.ts";
 import { LeaderProofs } from "./leader_proof.ts";
 import { LookupCall } from "./lookup_call.ts";
 import { invalid } from "./queries.ts";
@@ -53,6 +54,9 @@ export class DatabaseServer implements Service {
       return refusalOf(error);
     }
   };
+
+  readonly countKeys: Service["countKeys"] = async (partition, prefixes) =>
+    countKeys(await this.#served, partition, prefixes);
 
   stop(): void {
     this.#lifetime.stop();

@@ -33,8 +33,7 @@ export class ServedPartitions {
 
   /** A replica on this broker, whoever leads it. Throws KafkaError, or rejects with it. */
   find(call: Call, { partition: index, topicId }: NamedPartition, needs: readonly Need[]): Soon<OwnedPartition> {
-    const { engine } = this;
-    const { partitions } = engine.store;
+    const { partitions } = this.engine.store;
     const topic = this.topicOf(call, topicId, needs);
     const opened = (): Soon<OwnedPartition> => {
       const partition = partitions.findById(topicId, index);
@@ -42,10 +41,15 @@ export class ServedPartitions {
         const reason = partitions.failureOf(topicId, index)?.message ?? "it is not on this broker";
         throw new KafkaError(whyMissing(call.services, topic, index), `${topic.name}-${index}: ${reason}`);
       }
-      if (engine.has(partition) || !engine.isEmbedded) return engine.open(partition);
-      return engine.openTopic(topic).then(() => engine.open(partition));
+      return this.open(topic, partition);
     };
     return (partitions.mayHaveLongLogsToOpen && partitions.openLongLogs([[topic, index]])?.then(opened)) || opened();
+  }
+
+  open(topic: TopicImage, partition: Partition): Soon<OwnedPartition> {
+    const { engine } = this;
+    if (engine.has(partition) || !engine.isEmbedded) return engine.open(partition);
+    return engine.openTopic(topic).then(() => engine.open(partition));
   }
 
   /** Throws KafkaError. */

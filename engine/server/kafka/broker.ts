@@ -276,6 +276,10 @@ export class Broker implements Services {
     return this.#server.sweptAt;
   }
 
+  get isStopping(): boolean {
+    return this.#stopped !== null;
+  }
+
   /** Takes no more, answers what is parked or in flight, then closes every connection. */
   stop(): Promise<void> {
     this.#stopped ??= this.#stop();

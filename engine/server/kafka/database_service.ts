@@ -5,6 +5,7 @@ import type {
   maintainPartitionResponse,
 } from "../../core/wire/api/1006_maintain_partition.ts";
 import type { InputOf, ValueOf } from "../../core/wire/schema.ts";
+import type { Partition } from "../../storage/partition/partition.ts";
 
 type Handler<Request, Response, Call> = (
   request: ValueOf<Request>,
@@ -16,6 +17,8 @@ export interface DatabaseService<Call> {
   readonly lookUp: Handler<typeof keyLookupRequest, typeof keyLookupResponse, Call>;
   readonly write: Handler<typeof databaseWriteRequest, typeof databaseWriteResponse, Call>;
   readonly maintain: Handler<typeof maintainPartitionRequest, typeof maintainPartitionResponse, Call>;
+  /** For the metrics: how many keys begin with each ASCII prefix. It takes turns, and rejects with KafkaError. */
+  countKeys(partition: Partition, prefixes: readonly string[]): Promise<number[]>;
   /** Ends the waits of requests. */
   stop(): void;
   /** After the last response. */

@@ -9,6 +9,7 @@ import { Allowance } from "./allowance.ts";
 import type { Exposition } from "./exposition.ts";
 import { GroupMetrics, addDeadLetters } from "./group_metrics.ts";
 import { PartitionEnds } from "../../cluster/store/partition_ends.ts";
+import { QueueMetrics } from "./queue_metrics.ts";
 import { addQueues } from "./request_metrics.ts";
 import { addStateMemory } from "./state_metrics.ts";
 import { addUpkeep } from "./storage_metrics.ts";
@@ -22,6 +23,7 @@ const OF_A_KIND_MAX = 20_000;
 export class BrokerMetrics {
   readonly #broker: Broker;
   readonly #ofAKindMax: number;
+  #queues: QueueMetrics | null = null;
   #isrShrinks = 0;
   #isrExpands = 0;
 
@@ -51,7 +53,7 @@ export class BrokerMetrics {
     const tiered = one();
     if (store.tier !== null) await addTier(page, store.tier, tiered, turn);
     const ends = new PartitionEnds(store);
-    await new TopicMetrics(page, store, allowed, ends).addAll(turn);
+    const queues = await new TopicMetrics(page, store, allowed, ends).addAll(turn);
     // The coordinator takes memory, so a scrape must not create it before groups are in use.
     if (page.withNames && store.image.topic(OFFSETS_TOPIC.name) !== undefined) {
       await new GroupMetrics(page, allowed, ends).addAll(broker.groups, turn);
@@ -60,9 +62,12 @@ export class BrokerMetrics {
       addDeadLetters(page, broker.shares.partitions);
     }
     if (!page.withNames) return;
+    const ofQueues = one();
+    if (queues.length > 0) await (this.#queues ??= new QueueMetrics(broker)).addTo(page, queues, ofQueues, turn);
     const left = page.gauge("millrace_metrics_left_out", "Metrics omitted because there are too many");
     for (const [kind, { leftOut }] of Object.entries(allowed)) left.add(leftOut, { kind });
     if (store.tier !== null) left.add(tiered.leftOut, { kind: "tiered_topics" });
+    if (queues.length > 0) left.add(ofQueues.leftOut, { kind: "queue_partitions" });
   }
 
   #addCluster(page: Exposition): void {

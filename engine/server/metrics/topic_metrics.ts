@@ -1,4 +1,5 @@
 import { effectiveMinIsr } from "../../core/model/min_isr.ts";
+import { queueOf } from "../../core/model/queue_names.ts";
 import type { Turn } from "../../io/async/turn.ts";
 import { unfencedBrokers } from "../../cluster/metadata/image.ts";
 import type { PartitionImage, TopicImage } from "../../cluster/metadata/image.ts";
@@ -71,17 +72,22 @@ export class TopicMetrics {
     this.#firstBroker = Math.min(...serving.map(({ id }) => id));
   }
 
-  async addAll(turn: Turn): Promise<void> {
+  /** Resolves to the names of the job queues that it has come across, which saves a second walk over all topics. */
+  async addAll(turn: Turn): Promise<string[]> {
+    const queues: string[] = [];
     const { image, partitions } = this.#store;
     for (const topic of image.topics()) {
       if (partitions.mayHaveLongLogsToOpen) await partitions.openLongLogs(partitionsOf(topic));
       const labels = encodeLabels({ topic: topic.name });
       this.#addTopic(topic, labels);
+      const queue = queueOf(topic.name);
+      if (queue !== null) queues.push(queue);
       for (let next = 0; next < topic.partitions.length; next = this.#addSome(topic, next, labels)) {
         if (turn.isOver) await turn.next();
       }
     }
     this.#addTotals();
+    return queues;
   }
 
   #reports({ leader }: PartitionImage): boolean {

@@ -1,4 +1,5 @@
 /** How jobs are stored: as records of the jobs topic, and as values of the state topic. No I/O. */
+import { DEAD_PREFIX, DUE_PREFIX } from "../../../core/model/queue_names.ts";
 import type { RecordHeader, RecordInput } from "../../../core/model/records.ts";
 import { decodeExactly, encode } from "../../../core/wire/codec.ts";
 import {
@@ -23,9 +24,9 @@ export const ATTEMPT_HEADER = `${OWN_HEADERS}attempt`;
 /** The keys of the state topic begin with one of these. */
 export const Prefix = {
   /** + time + "/" + a unique name: a StoredJob that waits for that time. */
-  DUE: "due/",
+  DUE: DUE_PREFIX,
   /** + the ID, percent-encoded + "/" + its last address: a StoredJob with an error. */
-  DEAD: "dead/",
+  DEAD: DEAD_PREFIX,
   /** + the ID: it has been added. */
   ID: "id/",
   /** + time + "/" + the ID: when the job with that ID was due. */

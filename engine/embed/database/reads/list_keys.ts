@@ -1,7 +1,7 @@
 /** `Topic.keys` and `Topic.entries`. */
 import { UsageError } from "../../../core/model/errors.ts";
 import { newestOf } from "../../../database/key_lookup.ts";
-import { SearchKey, binaryOfText, bytesOf } from "../../../database/keys/index_part.ts";
+import { SearchKey, binaryOfText, bytesOf, prefixEnd } from "../../../database/keys/index_part.ts";
 import type { BinaryKey, KeyRange } from "../../../database/keys/index_part.ts";
 import { requireKnown, requireSignal } from "../../../database/options.ts";
 import type { OptionTable } from "../../../database/options.ts";
@@ -122,9 +122,7 @@ function rangeOf(options: KeysOptions): KeyRange {
   const prefix = boundOf("prefix", options.prefix) ?? "";
   const after = boundOf("after", options.after);
   const before = boundOf("before", options.before);
-  // UTF-8 never uses the byte 0xff, so the last byte of a prefix has a successor.
-  const end =
-    prefix === "" ? null : prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1);
+  const end = prefixEnd(prefix);
   return {
     from: after !== undefined && after >= prefix ? `${after}\0` : prefix,
     to: before !== undefined && (end === null || before < end) ? before : end,
