@@ -32,6 +32,7 @@ export class RemovalWatch {
       if (this.#hasEnded()) cancel();
       else if (this.#round === null) this.#round = this.#check().finally(() => (this.#round = null));
     });
+    void store.ended.then(cancel);
   }
 
   /** For another open of the directory. It waits for the disk, as the first open does. */
