@@ -67,6 +67,26 @@ describe("under bun --hot", () => {
     await running.kill();
   });
 
+  test.each(["openDatabase", "connect"])("with %s, no worker of an earlier load takes a job", async (open) => {
+    const withWorker = (round: string): string => `
+      import { ${open} } from "millrace";
+      const queue = await (await ${open}("./data")).queue("jobs");
+      await globalThis.worker?.closed;
+      const seen = [];
+      globalThis.worker = await queue.work(({ value }) => {
+        if (seen.push(value) === 20) console.log("${round}:", ...new Set(seen));
+      });
+      for (let count = 0; count < 20; count++) await queue.add("${round}");`;
+    const cwd = project({ "app.ts": withWorker("first") });
+    const running = Program.start([process.execPath, "--hot", "app.ts"], { cwd });
+    for (const round of ["first", "second", "third"]) {
+      if (round !== "first") writeFileSync(join(cwd, "app.ts"), withWorker(round));
+      await running.waitFor(new RegExp(`${round}: .*\n`), WAIT_MS_MAX);
+    }
+    await running.kill();
+    expect(running.output.match(/\w+: .*/g)).toEqual(["first: first", "second: second", "third: third"]);
+  });
+
   test("a test broker gets its port back, and has the errors of the library", async () => {
     const port = freePort();
     const withKit = (round: string): string => `
