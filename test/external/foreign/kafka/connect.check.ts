@@ -33,6 +33,18 @@ describe.skipIf(WHY_NOT !== null)("connect", () => {
   // The features of that release include transaction.version 0.
   describeConnection("Apache Kafka with the features of 3.9", () => startKafka({ release: "3.9" }), false);
 
+  test("a queue is refused, and leaves no topic", async () => {
+    await using place = await startKafka({});
+    await using db = await connect(place.target);
+    await expect(db.queue("jobs")).rejects.toMatchObject({
+      code: "UNSUPPORTED_VERSION",
+      message: expect.stringContaining("queue"),
+    });
+    // The controller creates topics in order, so the queue's would be listed with this one.
+    await db.topic("later");
+    expect(await db.listTopics()).toEqual(["later"]);
+  }, 300_000);
+
   test("a position that has outlived its records is out of range, and no other", async () => {
     await using directory = newDirectory();
     const dataDir = directory.target;

@@ -22,6 +22,7 @@ import { mustRun, run } from "../../../support/programs/process.ts";
 import {
   BUN,
   DENO,
+  DENO_PERMISSIONS,
   NODE,
   PACKAGES,
   ROOT,
@@ -84,6 +85,11 @@ describe.each(RUNTIMES)("$name", ({ command }) => {
     expect(stdout).toBe("7 backups agree\n");
   });
 
+  test.each(["openDatabase", "connect", "testDatabase", "testBroker"])("runs jobs with %s, and ends", async (way) => {
+    const { stderr, stdout } = await mustRun([...command, "queue.mjs", way, newDir()], { cwd, env: RUNTIME_ENV });
+    expect(stdout + stderr).toBe("done: delayed, plain, repeated, retried; dead: broken\n");
+  });
+
   test("has every codec, through require", async () => {
     const { stdout } = await mustRun([...command, "codecs.cjs", newDir(), "a"], { cwd, env: RUNTIME_ENV });
     expect(stdout).toMatch(/^(a \w+ true\n){5}$/);
@@ -108,6 +114,14 @@ describe.each(RUNTIMES)("$name", ({ command }) => {
       await broker.stop();
     }
   });
+});
+
+test("a closed queue passes the leak checks of deno test", async () => {
+  const text = `import { WAYS, runJobs } from "./queue_jobs.mjs";
+    for (const way of Object.keys(WAYS)) Deno.test(way, async () => void (await runJobs(way, "${newDir()}/" + way)));`;
+  writeFileSync(join(cwd, "queue.test.mjs"), text);
+  const command = [DENO.binary, "test", ...DENO_PERMISSIONS, "--sanitize-ops", "--sanitize-resources"];
+  expect((await mustRun([...command, "queue.test.mjs"], { cwd, env: RUNTIME_ENV })).stdout).toContain("4 passed");
 });
 
 test("all runtimes share a directory", async () => {
