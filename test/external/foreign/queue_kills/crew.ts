@@ -46,9 +46,11 @@ export class Crew implements AsyncDisposable {
 
   /** Also rejects when a process has ended by itself. */
   until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
-    return until(what, () => {
+    return until(what, async () => {
       const ended = this.all.find(({ hasExited }) => hasExited);
-      if (ended !== undefined) throw new Error(`${ended.command[1]} has ended:\n${ended.output.slice(-3_000)}`);
+      if (ended !== undefined) {
+        throw new Error(`${ended.command[1]} has ended with ${await ended.exited}:\n${ended.output.slice(-3_000)}`);
+      }
       this.journal.update();
       return holds();
     });

@@ -117,11 +117,9 @@ describe.each(RUNTIMES)("$name", ({ command }) => {
 });
 
 test("a closed queue passes the leak checks of deno test", async () => {
-  const text = `import { WAYS, runJobs } from "./queue_jobs.mjs";
-    for (const way of Object.keys(WAYS)) Deno.test(way, async () => void (await runJobs(way, "${newDir()}/" + way)));`;
-  writeFileSync(join(cwd, "queue.test.mjs"), text);
-  const command = [DENO.binary, "test", ...DENO_PERMISSIONS, "--sanitize-ops", "--sanitize-resources"];
-  expect((await mustRun([...command, "queue.test.mjs"], { cwd, env: RUNTIME_ENV })).stdout).toContain("4 passed");
+  const command = [DENO.binary, "test", "--no-check", ...DENO_PERMISSIONS, "--sanitize-ops", "--sanitize-resources"];
+  const { stdout } = await mustRun([...command, "queue_leaks.mjs", "--", newDir()], { cwd, env: RUNTIME_ENV });
+  expect(stdout).toContain("8 passed");
 });
 
 test("all runtimes share a directory", async () => {
