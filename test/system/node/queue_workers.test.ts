@@ -1,5 +1,5 @@
 /** Workers of a job queue as processes: their crashes, and what keeps them alive. */
-import { afterEach, describe, expect, test } from "bun:test";
+import { afterAll, describe, expect, test } from "bun:test";
 import { connect } from "../../../engine/embed/index.ts";
 import { newDirectory, ownedDirectory } from "../../support/connection/places.ts";
 import { range, untilCounts } from "../../support/connection/queue_contract.ts";
@@ -10,7 +10,7 @@ const WAIT_MS_MAX = 120_000;
 const KILLED = 128 + 9;
 const INNOCENT_JOBS = 50;
 
-afterEach(Program.killAll);
+afterAll(Program.killAll);
 
 function opening(open: string, dir: string): string {
   return `${importing(open, "engine/embed/index.ts")}
@@ -24,7 +24,7 @@ describe.each([
   ["openDatabase", newDirectory],
   ["connect", ownedDirectory],
 ])("with %s", (open, newPlace) => {
-  test("a job that kills its process is dead after five runs, and the jobs beside it are done", async () => {
+  test.concurrent("a job that kills its process is dead after five runs, and the jobs beside it are done", async () => {
     await using place = await newPlace();
     const script = `${opening(open, place.target)}
       const results = await db.topic("results");
@@ -49,7 +49,7 @@ describe.each([
     });
   });
 
-  test("an open queue lets its process end, also with a delayed job and after a worker", async () => {
+  test.concurrent("an open queue lets its process end, also with a delayed job and after a worker", async () => {
     await using place = await newPlace();
     const script = `${opening(open, place.target)}
       await queue.add(1, { delay: 3_600_000 });
@@ -58,17 +58,18 @@ describe.each([
     expect(await outputOf(script)).toBe("1");
   });
 
-  test("an idle worker keeps its process alive", async () => {
+  test.concurrent("a worker keeps its process alive, idle or busy", async () => {
     await using place = await newPlace();
-    // Neither this timer nor a delayed job would.
+    // Neither these timers nor a delayed job would.
     const script = `${opening(open, place.target)}
-      const worker = await queue.work(({ value }) => { console.log(value); void worker.close(); });
-      setTimeout(() => queue.add("ran", { delay: 200 }), 200).unref();`;
+      const later = () => new Promise((resolve) => setTimeout(resolve, 200).unref());
+      const worker = await queue.work(({ value }) => later().then(() => { console.log(value); void worker.close(); }));
+      void later().then(() => queue.add("ran", { delay: 200 }));`;
     expect(await outputOf(script)).toBe("ran");
   });
 });
 
-test("a killed worker's jobs go to another worker, and have lost no attempt", async () => {
+test.concurrent("a killed worker's jobs go to another worker, and have lost no attempt", async () => {
   await using place = await ownedDirectory();
   await using db = await connect(place.target);
   const queue = await db.queue<number>("jobs");
