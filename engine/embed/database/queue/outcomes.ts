@@ -17,7 +17,8 @@ import type { QueueTopics, StateEntry } from "./queue_topics.ts";
 import { Prefix, padded } from "./stored_job.ts";
 
 const SETTLED = "settled";
-const SWEEP_KEYS_MAX = 2_000;
+const SWEEP_KEYS_MAX = 250_000;
+const WRITE_KEYS_MAX = 2_000;
 
 interface Seen {
   readonly offset: number | null;
@@ -48,19 +49,20 @@ export class Outcomes {
   /** Deletes the keys of the records below `startOffset`, all of which must be finished. Rejects with ConflictError. */
   async sweep(startOffset: number): Promise<void> {
     const { floorKey, prefix, topics } = this;
-    for (;;) {
-      const keys: string[] = [];
-      for await (const key of topics.keys({ prefix, limit: SWEEP_KEYS_MAX })) {
-        if (Number(key.slice(key.lastIndexOf("/") + 1)) >= startOffset) break;
-        keys.push(key);
-      }
-      if (keys.length === 0) return;
-      const floor = seen(await topics.get(floorKey));
-      const last = keys.at(-1)!;
-      const raised = topics.put(floorKey, utf8Of(last > floor.text ? last : floor.text));
-      const tombstones = keys.map((key) => topics.put(key, null));
-      await topics.write(writeOf([raised, ...tombstones], [topics.expect(floorKey, floor.offset)]));
-      if (keys.length < SWEEP_KEYS_MAX) return;
+    const keys: string[] = [];
+    for await (const key of topics.keys({ prefix, limit: SWEEP_KEYS_MAX })) {
+      if (Number(key.slice(key.lastIndexOf("/") + 1)) >= startOffset) break;
+      keys.push(key);
+    }
+    if (keys.length === 0) return;
+    const floor = seen(await topics.get(floorKey));
+    const last = keys.at(-1)!;
+    // Only once, because every outcome that is under way has to be written again.
+    if (last > floor.text) {
+      await topics.write(writeOf([topics.put(floorKey, utf8Of(last))], [topics.expect(floorKey, floor.offset)]));
+    }
+    for (let at = 0; at < keys.length; at += WRITE_KEYS_MAX) {
+      await topics.write(writeOf(keys.slice(at, at + WRITE_KEYS_MAX).map((key) => topics.put(key, null))));
     }
   }
 }
@@ -85,11 +87,13 @@ export class Outcome {
     return Number(this.#own.text);
   }
 
-  async load(): Promise<void> {
+  /** Resolves to the offset of the floor. */
+  async load(): Promise<number | null> {
     const all = this.#all;
     // In this order, a key that is deleted in between is below the floor.
     this.#own = seen(await all.topics.get(this.#key));
     all.floor = seen(await all.topics.get(all.floorKey));
+    return all.floor.offset;
   }
 
   async countRun(change: 1 | -1): Promise<void> {
@@ -115,9 +119,8 @@ export class Outcome {
         return addresses.slice(0, write.records.length);
       } catch (error) {
         if (!(error instanceof ConflictError)) throw error;
-        await this.load();
         // Then it was a condition of the handler.
-        if (this.#own.offset === ownOffset && this.#all.floor.offset === floorOffset) throw error;
+        if ((await this.load()) === floorOffset && this.#own.offset === ownOffset) throw error;
       }
     }
     return null;

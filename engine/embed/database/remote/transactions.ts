@@ -145,12 +145,15 @@ class Steps {
     }
   }
 
-  #writeConditionally(client: Client, { route, target }: Part, batches: Uint8Array[], checks: readonly Check[]) {
+  #writeConditionally(client: Client, part: Part, batches: Uint8Array[], checks: readonly Check[]) {
+    const { route, target } = part;
     requireServed(client, databaseWriteRequest, CONDITIONS);
     const { bumpsEpoch: addsPartition, transactionalId } = this.#producer;
     const maxWaitMs = KEY_WAIT_MS.min + this.#link.machine.random.below(KEY_WAIT_MS.spread);
     const terms = { transactionalId, addsPartition, isRetry: false, maxWaitMs };
-    return writeConditionally(client, [{ route, target, batches, checks }], [], terms);
+    return writeConditionally(client, [{ route, target, batches, checks }], [], terms).catch((error: unknown) => {
+      throw error instanceof Conflicts ? withRepeated(error, part, checks) : error;
+    });
   }
 
   #request<Result>(route: Route, lane: string, send: (client: Client) => Promise<Result>): Promise<Result> {
@@ -160,6 +163,22 @@ class Steps {
 
 export function isLocked(error: unknown): boolean {
   return error instanceof KafkaError && error.errorCode === ErrorCode.UNSTABLE_OFFSET_COMMIT;
+}
+
+function nameOf({ expected, key }: Check): string {
+  return `${expected}${key === null ? "" : ` ${key.binary}`}`;
+}
+
+/** A repeated check is sent once. Each other write that has it would abort one more transaction. */
+function withRepeated({ all }: Conflicts, part: Part, sent: readonly Check[]): Conflicts {
+  const errors = new Map(all.map(({ condition, error }) => [condition, error]));
+  const failed = new Map(sent.map((check) => [nameOf(check), errors.get(check.condition)]));
+  return new Conflicts(
+    part.checks.flatMap((check) => {
+      const error = failed.get(nameOf(check));
+      return error === undefined ? [] : { write: check.write, condition: check.condition, error };
+    }),
+  );
 }
 
 /** Each check goes with the first batch that has its key. The last list has those of keys that are not written. */
@@ -172,7 +191,7 @@ function checksByBatch({ checks, inputs }: Part): Check[][] {
   const seen = new Set<string>();
   for (const check of checks) {
     // Repeated conditions must not overfill a request.
-    if (seen.size === seen.add(`${check.expected}${check.key === null ? "" : ` ${check.key.binary}`}`).size) continue;
+    if (seen.size === seen.add(nameOf(check)).size) continue;
     lists[check.key === null ? 0 : (firsts.get(check.key.binary) ?? inputs.length)]!.push(check);
   }
   return lists;

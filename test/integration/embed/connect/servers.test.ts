@@ -147,3 +147,22 @@ test("a transaction on one leader has its coordinator there", async () => {
     .finally(() => cluster.close());
   expect(transactionStates.length).toBeGreaterThanOrEqual(9);
 }, 60_000);
+
+test("writes that share a failed check are all refused by one transaction", async () => {
+  await using cluster = await nodes(2);
+  await using db = await connect(cluster.target);
+  const [guards, results] = await Promise.all([db.topic("guards"), db.topic("results")]);
+  await guards.append({ key: "k", value: 1 });
+  const write = (value: number) =>
+    db
+      .atomic()
+      .append(results, { value })
+      .check(guards, "k", { ifLastOffset: value === 0 ? 0 : null })
+      .commit();
+  const outcomes = await Promise.allSettled(Array.from({ length: 30 }, (_, value) => write(value)));
+  expect(outcomes.map((each) => (each.status === "rejected" ? each.reason.code : null))).toEqual([
+    null,
+    ...Array(29).fill("CONFLICT"),
+  ]);
+  expect(await cluster.kit.records("results", { isolation: "uncommitted" })).toHaveLength(31);
+});
