@@ -1,3 +1,4 @@
+import type * as Util from "node:util";
 import type * as Zlib from "node:zlib";
 import type * as Lz4 from "lz4-napi";
 import type * as Aws4fetch from "aws4fetch";
@@ -50,6 +51,10 @@ function loadCodec<Package>(name: string, load: () => Package): Package {
     const message = `this installation cannot load its ${name} codec: ${advice}`;
     throw new KafkaError(ErrorCode.UNSUPPORTED_COMPRESSION_TYPE, message, cause);
   }
+}
+
+export function util(): typeof Util {
+  return require("node:util") as typeof Util;
 }
 
 export function zlib(): typeof Zlib {

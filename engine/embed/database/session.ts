@@ -2,7 +2,7 @@ import { UnknownOutcomeError } from "../../core/model/unknown_outcome.ts";
 import { closedError } from "../../database/open_partition.ts";
 import { requireKnown, requireSignal } from "../../database/options.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
-import { untilAborted } from "../../io/async/wait.ts";
+import { ignore, untilAborted } from "../../io/async/wait.ts";
 import type { Cancel } from "../../io/clock.ts";
 import type { Soon } from "../../io/disk.ts";
 import { keepingAlive } from "../../io/keep_alive.ts";
@@ -11,12 +11,15 @@ import type { Backend, PlannedWrite } from "./backend.ts";
 import { rethrowWithRemedy } from "./remedy.ts";
 
 export const SIGNAL_OPTION = { signal: null };
+/** A transaction that is abandoned holds up readers until it times out, so it gets some time to end. */
+const BACKGROUND_MS_MAX = 3_000;
 
 /** The readers and pending operations of one Database handle, which end when it closes. */
 export class Session {
   readonly backend: Backend;
   readonly #lifetime: Lifetime;
   readonly #preludes = new Set<() => Promise<void>>();
+  readonly #abandon = new AbortController();
   #pendingCount = 0;
   #onIdle: (() => void) | null = null;
   #closing: Promise<void> | null = null;
@@ -66,6 +69,12 @@ export class Session {
     }
   }
 
+  /** For what the library writes by itself, and can do without. `close` does not wait long for a silent server. */
+  async writeInBackground(write: PlannedWrite): Promise<RecordAddress[]> {
+    this.requireOpen();
+    return this.#track(untilAborted(this.backend.write(write), this.#abandon.signal));
+  }
+
   /** Runs an operation that `close` waits for. An abort ends only the caller's wait. */
   async run<Result>(operation: () => Soon<Result>, options: object = {}, known = SIGNAL_OPTION): Promise<Result> {
     this.requireOpen();
@@ -88,7 +97,9 @@ export class Session {
     this.#lifetime.stop();
     const idle =
       this.#pendingCount === 0 ? Promise.resolve() : new Promise<void>((resolve) => (this.#onIdle = resolve));
-    await this.backend.close(idle);
+    const { isLocal, machine } = this.backend;
+    const cancel = isLocal ? ignore : machine.clock.after(BACKGROUND_MS_MAX, () => this.#abandon.abort(closedError()));
+    await this.backend.close(idle).finally(cancel);
   }
 
   /** The result is a new promise, so that a rejection that the program ignores is still reported as unhandled. */

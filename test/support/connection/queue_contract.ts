@@ -143,6 +143,32 @@ export function describeQueue(name: string, start: () => QueuePlace | Promise<Qu
       expect(dead!.error).toContain("cannot be decoded");
     });
 
+    test("a retry has the stored bytes, and a dead job the cause of its error", async () => {
+      const queue = await db.queue(`q${count++}`, { values: "bytes" });
+      const seen: number[][] = [];
+      const handler = ({ value }: Job<Uint8Array>) => {
+        seen.push([...value]);
+        value.fill(0);
+        throw new Error("outer", { cause: new Error("inner") });
+      };
+      await queue.work(handler, { attempts: 2, backoff: { delay: 0 } });
+      await queue.add(Uint8Array.of(1, 2));
+      await untilCounts(queue, { dead: 1 });
+      expect(seen.join(" ")).toBe("1,2 1,2");
+      expect((await Array.fromAsync(queue.dead()))[0]!.error).toMatch(/^Error: outer.*Error: inner/s);
+    });
+
+    test("jobs with one due time keep their order, and none can commit after its handler has resolved", async () => {
+      const queue = await newQueue();
+      const at = Date.now() + 200;
+      await queue.addMany(range(100).map((value) => ({ value, at })));
+      const jobs: Job<number>[] = [];
+      await queue.work((job) => jobs.push(job));
+      await until("all have run", () => jobs.length === 100);
+      expect(jobs.map(({ value }) => value)).toEqual(range(100));
+      expect(await codeOf(jobs[0]!.atomic().add(queue, 1).commit())).toBe("INVALID_RECORD_STATE");
+    });
+
     test("the largest job survives a delay, a retry and its death", async () => {
       const queue = await db.queue(`q${count++}`, { values: "bytes" });
       const value = new Uint8Array(1 << 20).fill(7);

@@ -52,7 +52,7 @@ export function planJob(queue: QueueCodec, value: unknown, options: JobOptions):
   if (dueMs === null && options.id === undefined) {
     return { topics, id: null, idKey: null, dueMs, records: [topics.enqueue(input)] };
   }
-  const id = options.id === undefined ? topics.session.backend.machine.random.uuid() : options.id;
+  const id = options.id === undefined ? topics.newName() : options.id;
   requireId("id", id);
   const job = withOwnHeaders(input, id);
   const record = dueMs === null ? topics.enqueue(job) : delayed(topics, job, dueMs);
@@ -63,7 +63,7 @@ export function planJob(queue: QueueCodec, value: unknown, options: JobOptions):
 }
 
 export function delayed(topics: QueueTopics, job: RecordInput, atMs: number): PlacedRecord {
-  const key = timedKey(Prefix.DUE, atMs, topics.session.backend.machine.random.uuid());
+  const key = timedKey(Prefix.DUE, atMs, topics.newName());
   return topics.put(key, encodeJob({ ...job, atMs }));
 }
 

@@ -29,6 +29,7 @@ export interface PoolOptions {
   readonly onRoom: () => void;
   /** The outcome of a job could not be read or written. */
   readonly onTrouble: (error: unknown) => void;
+  readonly onOutcome: () => void;
 }
 
 /** Runs the jobs that one worker holds, up to its concurrency. */
@@ -130,6 +131,7 @@ export class JobPool {
       await this.#lifetime.sleep(RETRY_MS);
       acknowledge(run, Acknowledgement.RELEASE);
     }
+    if (run.isSettled) this.#options.onOutcome();
     this.#running.delete(run);
     if (run === this.#suspect) this.#suspect = null;
     if (run.loss !== null) {
@@ -164,11 +166,12 @@ export class JobPool {
     try {
       job = run.toJob();
       await handler(job);
+      run.isDone = true;
     } catch (error) {
       // A handler that its signal has stopped has not failed, and has not crashed this worker.
       if (run.loss === null) await run.fail(error, job === null ? null : rules.delayAfter(job.attempt));
       else if (!isFirst) await run.outcome.countRun(-1);
-      if (run.outcome.isSettled) acknowledge(run, Acknowledgement.ACCEPT);
+      if (run.isSettled) acknowledge(run, Acknowledgement.ACCEPT);
       return;
     }
     // Without the lease, only the outcome keeps the next delivery from running.
@@ -178,6 +181,6 @@ export class JobPool {
   }
 }
 
-function acknowledge({ delivery: { record, session } }: JobRun, type: Acknowledgement): void {
-  session.acknowledge(record.offset, type);
+function acknowledge({ delivery }: JobRun, type: Acknowledgement): void {
+  delivery.session.acknowledge(delivery, type);
 }

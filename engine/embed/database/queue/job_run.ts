@@ -1,6 +1,7 @@
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
 import type { RecordInput } from "../../../core/model/records.ts";
+import { util } from "../../../io/late_packages.ts";
 import type { Job, RecordAddress } from "../api.ts";
 import { AtomicBuilder } from "../atomic_write.ts";
 import type { PlannedWrite } from "../backend.ts";
@@ -25,6 +26,8 @@ export class JobRun {
   readonly delivery: Delivery;
   /** Why this worker does not hold the job any more. */
   loss: KafkaError | null = null;
+  /** Its handler has resolved. */
+  isDone = false;
   readonly #queue: QueueCodec;
   readonly #outcomes: Outcomes;
   // Most jobs need neither of these.
@@ -51,6 +54,10 @@ export class JobRun {
 
   get outcome(): Outcome {
     return (this.#outcome ??= new Outcome(this.#outcomes, this.delivery.leaderEpoch, this.delivery.record.offset));
+  }
+
+  get isSettled(): boolean {
+    return this.#outcome?.isSettled === true;
   }
 
   get signal(): AbortSignal {
@@ -98,12 +105,12 @@ export class JobRun {
   }
 
   async #commit(write: PlannedWrite, signal: AbortSignal | undefined): Promise<RecordAddress[]> {
-    const addresses = await this.outcome.settle(write, signal);
+    const { topics } = this.#queue;
+    const addresses = this.isDone ? null : await this.outcome.settle(write, (whole) => topics.write(whole, signal));
     if (addresses !== null) return addresses;
     // Not a ConflictError, after which a handler would decide again.
-    const finished = leaseLost("the job is finished, by another delivery or an earlier commit, so nothing was written");
-    this.lose(finished);
-    throw finished;
+    const reason = "by another delivery, an earlier commit or its handler's return";
+    throw new KafkaError(ErrorCode.INVALID_RECORD_STATE, `nothing was written: the job is finished, ${reason}`);
   }
 }
 
@@ -130,16 +137,8 @@ class JobHandle implements Job<unknown> {
   }
 }
 
-function textOf(error: unknown): string {
-  return describeThrown(error).slice(0, ERROR_LENGTH_MAX).toWellFormed();
-}
-
 /** A handler can throw anything. */
-function describeThrown(error: unknown): string {
-  try {
-    if (!Error.isError(error)) return typeof error === "object" ? JSON.stringify(error) : String(error);
-    return error.stack?.includes(error.message) === true ? error.stack : String(error);
-  } catch {
-    return "a value that cannot be printed";
-  }
+function textOf(error: unknown): string {
+  const text = typeof error === "string" ? error : util().inspect(error, { depth: 4, customInspect: false });
+  return text.slice(0, ERROR_LENGTH_MAX).toWellFormed();
 }

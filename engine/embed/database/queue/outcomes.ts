@@ -12,6 +12,7 @@ import { ConflictError } from "../../../database/conflict_error.ts";
 import { utf8Of } from "../../../io/text_bytes.ts";
 import type { RecordAddress } from "../api.ts";
 import type { PlannedWrite } from "../backend.ts";
+import type { Submit } from "./add_jobs.ts";
 import { joined, writeOf } from "./queue_topics.ts";
 import type { QueueTopics, StateEntry } from "./queue_topics.ts";
 import { Prefix, padded } from "./stored_job.ts";
@@ -59,10 +60,14 @@ export class Outcomes {
     const last = keys.at(-1)!;
     // Only once, because every outcome that is under way has to be written again.
     if (last > floor.text) {
-      await topics.write(writeOf([topics.put(floorKey, utf8Of(last))], [topics.expect(floorKey, floor.offset)]));
+      await topics.session.writeInBackground(
+        writeOf([topics.put(floorKey, utf8Of(last))], [topics.expect(floorKey, floor.offset)]),
+      );
     }
     for (let at = 0; at < keys.length; at += WRITE_KEYS_MAX) {
-      await topics.write(writeOf(keys.slice(at, at + WRITE_KEYS_MAX).map((key) => topics.put(key, null))));
+      await topics.session.writeInBackground(
+        writeOf(keys.slice(at, at + WRITE_KEYS_MAX).map((key) => topics.put(key, null))),
+      );
     }
   }
 }
@@ -101,11 +106,11 @@ export class Outcome {
   }
 
   /** Resolves to the addresses of the records of `write`, or to null if another outcome was first. */
-  settle(write: PlannedWrite, signal?: AbortSignal): Promise<RecordAddress[] | null> {
-    return this.#store(() => SETTLED, write, signal);
+  settle(write: PlannedWrite, submit?: Submit): Promise<RecordAddress[] | null> {
+    return this.#store(() => SETTLED, write, submit);
   }
 
-  async #store(textOf: () => string, write: PlannedWrite, signal?: AbortSignal): Promise<RecordAddress[] | null> {
+  async #store(textOf: () => string, write: PlannedWrite, submit?: Submit): Promise<RecordAddress[] | null> {
     const { floorKey, topics } = this.#all;
     while (!this.isSettled) {
       const text = textOf();
@@ -114,7 +119,8 @@ export class Outcome {
       const conditions = [topics.expect(this.#key, ownOffset), topics.expect(floorKey, floorOffset)];
       try {
         const mark = writeOf([topics.put(this.#key, utf8Of(text))], conditions);
-        const addresses = await topics.write(joined(write, mark), signal);
+        const whole = joined(write, mark);
+        const addresses = await (submit?.(whole) ?? topics.session.writeInBackground(whole));
         this.#own = { offset: addresses[write.records.length]!.offset, text };
         return addresses.slice(0, write.records.length);
       } catch (error) {

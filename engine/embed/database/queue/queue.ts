@@ -126,7 +126,7 @@ export class QueueHandle implements Api.Queue<unknown> {
       requireKnown(job, NEW_JOB_FIELDS);
       return planJob(this.#queue, job.value, job);
     };
-    return this.#addAll(jobs.map(plan), options);
+    return this.#addAll(Array.from(jobs, plan), options);
   }
 
   async work(handler: Handler, options: Api.WorkOptions = NO_OPTIONS): Promise<Api.QueueWorker> {

@@ -13,6 +13,8 @@ import { OWN_HEADERS } from "./stored_job.ts";
 
 export type StateEntry = TopicEntry<Uint8Array>;
 
+/** More of them borrow from the next millisecond. */
+const NAMES_PER_MS = 32;
 const NONE: readonly never[] = [];
 
 export function writeOf(records: readonly PlacedRecord[], conditions: readonly Condition[] = NONE): PlannedWrite {
@@ -37,6 +39,8 @@ export class QueueTopics {
   onDue: (atMs: number) => void = () => {};
   readonly #state: TopicPartitions;
   readonly #stateHandle: TopicHandle;
+  readonly #ownSuffix: string;
+  #serial = 0;
 
   constructor(name: string, jobs: TopicPartitions, state: TopicPartitions) {
     this.name = name;
@@ -44,10 +48,17 @@ export class QueueTopics {
     this.jobs = jobs;
     this.#state = state;
     this.#stateHandle = new TopicHandle(state, codecOf("bytes"));
+    this.#ownSuffix = this.session.backend.machine.random.uuid().slice(-12);
   }
 
   get nowMs(): number {
     return this.session.backend.machine.clock.wallMs();
+  }
+
+  /** Unique, and later ones sort later, so that jobs with one due time keep their order. */
+  newName(): string {
+    this.#serial = Math.max(this.#serial + 1, this.nowMs * NAMES_PER_MS);
+    return this.#serial.toString(36).padStart(11, "0") + this.#ownSuffix;
   }
 
   get isDeleted(): boolean {
@@ -113,7 +124,11 @@ export class QueueCodec {
   /** Throws UsageError if the value cannot be decoded. */
   decode({ headers = NONE, value }: RecordInput, partition: number, offset: number) {
     const visible = headers.length === 0 ? headers : headers.filter(({ key }) => !key.startsWith(OWN_HEADERS));
-    const record = { offset, timestamp: 0, key: null, value, headers: visible } as Parameters<typeof decodeRecord>[2];
+    // A handler may change its bytes, and a retry needs the stored ones.
+    const own = value === null || this.codec.parse !== undefined ? value : new Uint8Array(value);
+    const record = { offset, timestamp: 0, key: null, value: own, headers: visible } as Parameters<
+      typeof decodeRecord
+    >[2];
     return decodeRecord(this.topics.jobs.name, partition, record, this.codec);
   }
 }

@@ -21,6 +21,6 @@ export async function releaseDue(topics: QueueTopics): Promise<boolean> {
     if (job.schedule == null) return [topics.enqueue(job)];
     return [topics.enqueue(withOwnHeaders(job, `${job.schedule.name}@${job.atMs}`)), ...planSuccessor(topics, job)];
   });
-  await topics.write(joined(topics.removal(due), writeOf(records)));
+  await topics.session.writeInBackground(joined(topics.removal(due), writeOf(records)));
   return true;
 }

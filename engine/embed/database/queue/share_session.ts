@@ -67,6 +67,10 @@ export class ShareSession {
   readonly #held = new Set<number>();
   readonly #requests = new Set<Promise<void>>();
   #acknowledgements = new Map<number, Acknowledgement>();
+  /** By request: the finished jobs that the broker has not confirmed. The last is not sent yet. */
+  readonly #unconfirmed: Delivery[][] = [[]];
+  /** By offset: the leader epochs of those of the session before. */
+  readonly #finished: ReadonlyMap<number, number>;
   #client: Client | null = null;
   #epoch = INITIAL_EPOCH;
   #state: "open" | "closing" | "ended" = "open";
@@ -76,7 +80,8 @@ export class ShareSession {
   #cancelRenewal: Cancel = ignore;
   #leaseMs = 0;
 
-  constructor(shares: ShareLink, route: PartitionRoute, owner: SessionOwner) {
+  constructor(shares: ShareLink, route: PartitionRoute, owner: SessionOwner, before: ShareSession | null) {
+    this.#finished = before === null ? new Map() : before.#stillFinished();
     this.route = route;
     this.ended = this.#end.promise;
     this.#shares = shares;
@@ -89,8 +94,15 @@ export class ShareSession {
     return this.#state === "ended";
   }
 
-  acknowledge(offset: number, type: Acknowledgement): void {
+  #stillFinished(): ReadonlyMap<number, number> {
+    if (!this.hasWorked) return this.#finished;
+    return new Map(this.#unconfirmed.flat().map(({ leaderEpoch, record }) => [record.offset, leaderEpoch]));
+  }
+
+  acknowledge(delivery: Delivery, type: Acknowledgement): void {
+    const { offset } = delivery.record;
     if (!this.#held.delete(offset)) return;
+    if (type === Acknowledgement.ACCEPT) this.#unconfirmed.at(-1)!.push(delivery);
     this.#acknowledgements.set(offset, type);
     this.wake();
   }
@@ -204,11 +216,13 @@ export class ShareSession {
       { partitionIndex: this.route.index, acknowledgementBatches: batchesOf(this.#acknowledgements) },
     ];
     this.#acknowledgements = new Map();
+    this.#unconfirmed.push([]);
     const topics = [{ topicId: this.route.topic.place.id, partitions }];
     return { groupId: this.#shares.groupId, memberId: this.#memberId, shareSessionEpoch, topics };
   }
 
-  #call<Result>(send: (client: Client) => Promise<Result>): Promise<Result> {
+  /** Responses come in the order of the requests. */
+  async #call<Result>(send: (client: Client) => Promise<Result>): Promise<Result> {
     const { name } = this.route;
     const onOwnClient = (client: Client): Promise<Result> => {
       this.#client ??= client;
@@ -219,11 +233,13 @@ export class ShareSession {
       throw new ConnectionLost("the connection of the share session is closed");
     };
     const lane = `share session ${this.#memberId}`;
-    return this.#shares.link.operations.run(
+    const result = await this.#shares.link.operations.run(
       (operation) => operation.call(this.route, lane, onOwnClient, WAIT_MS),
       undefined,
       this.#state === "closing" ? CLOSE_MS_MAX : undefined,
     );
+    if (!this.isEnded) this.#unconfirmed.shift();
+    return result;
   }
 
   async #deliveriesOf({ acquiredRecords: ranges, records: bytes }: Fetched): Promise<Delivery[]> {
@@ -256,7 +272,9 @@ export class ShareSession {
           this.#held.add(offset);
           while (nextOffsetOf(bytes, run.spans[batchAt]!.start) <= offset) batchAt++;
           const leaderEpoch = leaderEpochOf(bytes, run.spans[batchAt]!.start);
-          deliveries.push({ session: this, record, leaderEpoch, deliveryCount });
+          const delivery = { session: this, record, leaderEpoch, deliveryCount };
+          if (this.#finished.get(offset) === leaderEpoch) this.acknowledge(delivery, Acknowledgement.ACCEPT);
+          else deliveries.push(delivery);
         }
       }
     }

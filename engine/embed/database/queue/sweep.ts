@@ -36,6 +36,6 @@ async function forgetIds(topics: QueueTopics): Promise<void> {
   const passedMs = Math.min(topics.nowMs, dueMs, oldest?.timestamp ?? Infinity);
   for (let old; (old = await addedBefore(passedMs, IDS_MAX)).length > 0;) {
     const ids = old.map(({ key }) => topics.put(Prefix.ID + parseTimedKey(key).name, null));
-    await topics.write(joined(topics.removal(old), writeOf(ids)));
+    await topics.session.writeInBackground(joined(topics.removal(old), writeOf(ids)));
   }
 }

@@ -7,6 +7,7 @@ import { ignore, nextBackoffMs, within } from "../../../io/async/wait.ts";
 import { keepProcessAlive } from "../../../io/keep_alive.ts";
 import { FinalError } from "../../../tools/client/operations.ts";
 import type { PartitionRoute } from "../../../tools/client/routes.ts";
+import { warnProgram } from "../../warnings.ts";
 import type { QueueWorker } from "../api.ts";
 import { JobPool } from "./job_pool.ts";
 import type { Handler } from "./job_pool.ts";
@@ -44,7 +45,7 @@ export class WorkerHandle implements QueueWorker {
   readonly #memberId: string;
   /** Of the connection's clock, which a test does not move. */
   readonly #lifetime: Lifetime;
-  readonly #sessions = new Map<PartitionRoute, ShareSession | null>();
+  readonly #sessions = new Map<PartitionRoute, ShareSession>();
   readonly #end = Promise.withResolvers<void>();
   readonly #stop = new AbortController();
   #closing: Promise<void> | null = null;
@@ -53,15 +54,18 @@ export class WorkerHandle implements QueueWorker {
   constructor(queue: QueueCodec, shares: ShareLink, handler: Handler, rules: WorkRules) {
     const { machine } = queue.topics.session.backend;
     this.closed = this.#end.promise;
+    this.closed.catch(ignore); // the end of one worker must not crash a program that has others
     this.#queue = queue;
     this.#shares = shares;
     this.#rules = rules;
     this.#trouble = new Trouble(queue.topics, "a worker");
     this.#memberId = machine.random.uuid();
     this.#lifetime = new Lifetime(shares.link.machine.clock);
-    const onRoom = (): void => this.#sessions.forEach((session) => session?.wake());
-    const onTrouble = (error: unknown): void => this.#note(error);
-    this.#pool = new JobPool({ clock: shares.link.machine.clock, handler, rules, onRoom, onTrouble });
+    const onRoom = (): void => this.#sessions.forEach((session) => session.wake());
+    const ofOutcomes = new Trouble(queue.topics, "storing the outcome of a job");
+    const onTrouble = (error: unknown): void => this.#note(error, ofOutcomes);
+    const onOutcome = (): void => ofOutcomes.end();
+    this.#pool = new JobPool({ clock: shares.link.machine.clock, handler, rules, onRoom, onTrouble, onOutcome });
   }
 
   /** Rejects, and leaves nothing running, if it may not join the group. */
@@ -91,7 +95,7 @@ export class WorkerHandle implements QueueWorker {
     const { clock } = this.#queue.topics.session.backend.machine;
     RUNNING_WORKERS.delete(this);
     await within(clock, this.#rules.closeTimeoutMs, this.#pool.drain());
-    const sessions = [...this.#sessions.values()].filter((session) => session !== null);
+    const sessions = [...this.#sessions.values()];
     this.#stop.abort();
     const left = this.#shares.heartbeat(this.#memberId, LEAVE_EPOCH).catch(ignore);
     for (const session of sessions) this.#pool.lose(session, leaseLost("the worker is closed"));
@@ -110,9 +114,11 @@ export class WorkerHandle implements QueueWorker {
       if (this.#closing !== null) return;
       try {
         await routes.renew();
+        const { topics } = this.#queue;
+        if (topics.isDeleted) throw new FinalError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "a topic of it was deleted");
         member = await this.#shares.heartbeat(this.#memberId, member.memberEpoch, this.#stop.signal);
       } catch (error) {
-        if (this.#closing === null) this.#note(error);
+        this.#note(error);
       }
     }
   }
@@ -128,7 +134,7 @@ export class WorkerHandle implements QueueWorker {
       },
     };
     for (let pauseMs = 0; this.#closing === null;) {
-      const session = new ShareSession(this.#shares, route, owner);
+      const session = new ShareSession(this.#shares, route, owner, this.#sessions.get(route) ?? null);
       this.#sessions.set(route, session);
       try {
         await session.ended;
@@ -143,11 +149,13 @@ export class WorkerHandle implements QueueWorker {
   }
 
   /** A worker outlasts any outage, and ends only where waiting cannot help. */
-  #note(error: unknown): void {
+  #note(error: unknown, trouble = this.#trouble): void {
+    if (this.#closing !== null) return;
     const isExpected = [ConnectionLost, KafkaError, UnknownOutcomeError].some((kind) => error instanceof kind);
     const isRefused = error instanceof FinalError || REFUSALS.includes((error as KafkaError).errorCode);
-    if (isExpected && !isRefused) return this.#trouble.note(error as Error);
-    if (this.#closing !== null) return;
+    if (isExpected && !isRefused) return trouble.note(error as Error);
+    const { name, session } = this.#queue.topics;
+    warnProgram(session.backend.machine.logger, `a worker of queue ${name} has ended: ${(error as Error).message}`);
     this.#failure = { error };
     void this.close();
   }

@@ -4,7 +4,9 @@ import { statSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { connect, openDatabase, restoreDatabase, startBroker } from "../../../../engine/embed/index.ts";
 import type { Connection, Job } from "../../../../engine/embed/index.ts";
-import { testBroker } from "../../../../engine/embed/testing/index.ts";
+import { testBroker, testDatabase } from "../../../../engine/embed/testing/index.ts";
+import { queueBehind } from "../../../../engine/embed/database/queue/queue_topics.ts";
+import type { LeapingClock } from "../../../../engine/io/leaping_clock.ts";
 import { codeOf, range, untilAborted, untilCounts } from "../../../support/connection/queue_contract.ts";
 import { until } from "../../../support/programs/until.ts";
 import { copyOf, newFolder, removeFolders } from "../database/helpers.ts";
@@ -12,6 +14,8 @@ import { copyOf, newFolder, removeFolders } from "../database/helpers.ts";
 afterAll(removeFolders);
 
 const jobsOf = (values: number[]) => values.map((value) => ({ value }));
+
+const clockOf = (queue: unknown) => queueBehind(queue).topics.session.backend.machine.clock as LeapingClock;
 
 /** Runs the waiting jobs, and resolves to the values whose commit has taken effect. */
 async function commitAll(db: Connection): Promise<number[]> {
@@ -122,6 +126,43 @@ test("a handler that ignores its lost lease and succeeds is not run again", asyn
   await untilCounts(queue);
   expect(runs).toBe(1);
 });
+
+test("a finished job whose acknowledgement comes after its lease has run out does not run again", async () => {
+  await using db = await testDatabase();
+  const queue = await db.queue("q");
+  let runs = 0;
+  // As if the handler had blocked the event loop.
+  await queue.work(() => void (++runs === 1 && clockOf(queue).leap(20_000)));
+  await queue.add(1);
+  await until("it has run", () => runs > 0);
+  await untilCounts(queue);
+  expect(runs).toBe(1);
+});
+
+test("a worker ends with a warning if the state topic is deleted", async () => {
+  const warnings: string[] = [];
+  const logger = { debug() {}, info() {}, error() {}, warn: (text: string) => void warnings.push(text) };
+  await using db = await testDatabase({ logger });
+  const worker = await (await db.queue("q")).work(() => {});
+  await db.deleteTopic("millrace-queue-state.q");
+  expect(await codeOf(worker.closed)).toBe("UNKNOWN_TOPIC_OR_PARTITION");
+  expect(warnings).toEqual(["a worker of queue q has ended: a topic of it was deleted"]);
+}, 60_000);
+
+test("close does not wait for the timeout of a failure that no broker stores", async () => {
+  await using broker = await testBroker();
+  const db = await broker.connect({ timeout: Infinity });
+  const queue = await db.queue("q");
+  const gate = Promise.withResolvers<void>();
+  const started = Promise.withResolvers<void>();
+  await queue.work(() => (started.resolve(), gate.promise), { closeTimeout: 10 });
+  await queue.add(1);
+  await started.promise;
+  const stopping = broker.stopBroker(1);
+  gate.reject(new Error("failed"));
+  await stopping;
+  expect(await db.close()).toBeUndefined();
+}, 60_000);
 
 test("a queue's topic that a producer has created keeps its jobs", async () => {
   await using broker = await testBroker({ topics: { "millrace-queue.q": ["1"], other: ["1"] } });
