@@ -16,7 +16,7 @@ import type { HistoryQuery, KeyRange, SearchKey } from "./index_part.ts";
 import type { HistoryPage, IndexState } from "./index_state.ts";
 import type { KeyPage } from "./key_pages.ts";
 import { PendingKeys } from "./pending_keys.ts";
-import type { Watch } from "./pending_keys.ts";
+import type { OwnTransaction, Watch } from "./pending_keys.ts";
 import type { QuickReads } from "./quick_reads.ts";
 import { RecordFetcher } from "./record_fetcher.ts";
 import type { FetchWish } from "./record_fetcher.ts";
@@ -77,8 +77,8 @@ export class KeyIndex {
   }
 
   /** Null while the outcome of an append of this key is unknown, or the index must be read or built first. */
-  statusOf(key: SearchKey, mayBlock: boolean): KeyStatus | null {
-    if (!this.covers(key, Infinity)) return null;
+  statusOf(key: SearchKey, mayBlock: boolean, own: OwnTransaction | null): KeyStatus | null {
+    if (!this.covers(key, Infinity, own)) return null;
     const location = this.#attempt((state) =>
       mayBlock && !this.#reads.isServing ? this.#reads.blocking(() => state.latest(key)) : state.latest(key),
     );
@@ -86,8 +86,8 @@ export class KeyIndex {
   }
 
   /** Resolves to the key's last record when the outcome of all its appends so far is known. */
-  async untilSettled(key: SearchKey): Promise<RecordLocation | null> {
-    return this.#unlessDeleted(await this.#query(this.#pending.endOf(key), (state) => state.latest(key)));
+  async untilSettled(key: SearchKey, own: OwnTransaction | null = null): Promise<RecordLocation | null> {
+    return this.#unlessDeleted(await this.#query(this.#pending.endOf(key, own), (state) => state.latest(key)));
   }
 
   /** Null if the key does not exist. */
@@ -136,8 +136,8 @@ export class KeyIndex {
   }
 
   /** Whether it has the records below `offset`, of the key or of all keys, so that a lookup need not wait. */
-  covers(key: SearchKey | null, offset: number): boolean {
-    return this.#reaches(key === null ? offset : Math.min(offset, this.#pending.endOf(key)));
+  covers(key: SearchKey | null, offset: number, own: OwnTransaction | null = null): boolean {
+    return this.#reaches(key === null ? offset : Math.min(offset, this.#pending.endOf(key, own)));
   }
 
   /** The index has the committed records below it. */

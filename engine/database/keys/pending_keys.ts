@@ -1,15 +1,31 @@
 import { CompressionError } from "../../core/model/compression.ts";
 import type { Codecs } from "../../core/model/compression.ts";
-import { baseOffsetOf, nextOffsetOf } from "../../core/model/record_batch.ts";
+import {
+  CONTROL_BIT,
+  TRANSACTIONAL_BIT,
+  attributesOf,
+  baseOffsetOf,
+  nextOffsetOf,
+  producerIdOf,
+} from "../../core/model/record_batch.ts";
 import { RecordsError } from "../../core/model/records.ts";
 import type { Cancel } from "../../io/clock.ts";
 import { joined, totalBytes } from "../../storage/segment/pieces.ts";
 import { KeyPrefix } from "./index_part.ts";
 import type { SearchKey } from "./index_part.ts";
 import { KeyCursor } from "./key_cursor.ts";
+import { KeyEnds } from "./key_ends.ts";
 import { hashKey } from "./key_hash.ts";
 
-const KEYS_MAX = 100_000;
+/** The keys of further open transactions are kept with all the others. */
+const TRANSACTIONS_MAX = 16;
+
+/** An open transaction in one partition. */
+export interface OwnTransaction {
+  readonly producerId: number;
+  /** Of its first batch there. */
+  readonly startOffset: number;
+}
 
 /** A follower's wait for its next record. */
 export interface Watch {
@@ -32,15 +48,14 @@ export class PendingKeys {
   readonly #ofKeys: Watchers = new Map();
   /** By the length of the prefix. */
   readonly #ofPrefixes = new Map<number, Watchers>();
-  /** By the hash of a key: the offset after its last batch. */
-  readonly #ends = new Map<number, number>();
-  /** Any key may have records below this offset. */
-  #unknownEnd: number;
+  readonly #ends = new KeyEnds();
+  /** By producer. An overestimate of its own keys would make a transaction wait for itself, in every attempt. */
+  readonly #open = new Map<number, { readonly startOffset: number; readonly ends: KeyEnds }>();
   #lastEnd = 0;
 
   constructor(codecs: Codecs, unknownEnd: number) {
     this.#codecs = codecs;
-    this.#unknownEnd = unknownEnd;
+    this.#ends.forgetBelow(unknownEnd);
   }
 
   get isWatched(): boolean {
@@ -52,12 +67,13 @@ export class PendingKeys {
     const [base, end] = [baseOffsetOf(bytes, 0), nextOffsetOf(bytes, 0)];
     const notify = (watcher: Watcher): void => watcher(base);
     this.#lastEnd = Math.max(this.#lastEnd, end);
+    const ends = this.#endsFor(bytes);
     try {
       const cursor = new KeyCursor(bytes, { start: 0, end: bytes.length }, this.#codecs);
       while (cursor.next() !== null) {
         const { keyEnd, keyStart, region } = cursor;
         const hash = hashKey(region, keyStart, keyEnd) >> 1;
-        if (this.#ends.set(hash, end).size > KEYS_MAX) this.forgetBelow(this.#lastEnd);
+        ends.set(hash, end);
         this.#ofKeys.get(hash)?.forEach(notify);
         if (this.#ofPrefixes.size === 0) continue;
         for (const [length, watchers] of this.#ofPrefixes) {
@@ -70,6 +86,21 @@ export class PendingKeys {
       this.forgetBelow(this.#lastEnd);
       this.wakeAll(base);
     }
+  }
+
+  #endsFor(batch: Uint8Array): KeyEnds {
+    const attributes = attributesOf(batch, 0);
+    if ((attributes & TRANSACTIONAL_BIT) === 0) return this.#ends;
+    const producerId = producerIdOf(batch, 0);
+    const open = this.#open.get(producerId)?.ends;
+    if ((attributes & CONTROL_BIT) !== 0) {
+      if (this.#open.delete(producerId)) this.#ends.absorb(open!);
+      return this.#ends;
+    }
+    if (open !== undefined || this.#open.size >= TRANSACTIONS_MAX) return open ?? this.#ends;
+    const ends = new KeyEnds();
+    this.#open.set(producerId, { startOffset: baseOffsetOf(batch, 0), ends });
+    return ends;
   }
 
   /**
@@ -105,16 +136,21 @@ export class PendingKeys {
     }
   }
 
-  /** An index that reaches this offset knows the key's latest record. */
-  endOf(key: SearchKey): number {
-    const end = key instanceof KeyPrefix ? this.#lastEnd : this.#ends.get(key.hash >> 1);
-    return Math.max(this.#unknownEnd, end ?? 0);
+  /** An index that reaches this offset knows the key's latest record. `own` must not have written the key. */
+  endOf(key: SearchKey, own: OwnTransaction | null = null): number {
+    if (key instanceof KeyPrefix) return Math.max(this.#ends.unknownEnd, this.#lastEnd);
+    let end = this.#ends.get(key.hash >> 1);
+    if (this.#open.size === 0) return end;
+    for (const [producerId, { ends, startOffset }] of this.#open) {
+      if (producerId !== own?.producerId || startOffset !== own.startOffset)
+        end = Math.max(end, ends.get(key.hash >> 1));
+    }
+    return end;
   }
 
   /** From now on, every key counts as pending up to `offset`. */
   forgetBelow(offset: number): void {
-    this.#unknownEnd = Math.max(this.#unknownEnd, offset);
-    if (offset >= this.#lastEnd) this.#ends.clear();
-    else for (const [hash, end] of this.#ends) if (end <= offset) this.#ends.delete(hash);
+    this.#ends.forgetBelow(offset);
+    for (const [producerId, { ends }] of this.#open) if (ends.lastEnd <= offset) this.#open.delete(producerId);
   }
 }

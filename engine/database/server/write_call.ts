@@ -29,6 +29,8 @@ type Conflict = Response["conflicts"][number];
 
 /** Below the time for which a client waits for a response. */
 const COMMIT_MS_MAX = 5_000;
+/** For reading the key index, which for thousands of keys takes longer than a request waits for transactions. */
+const INDEX_MS_MAX = 3_000;
 /** A message quotes its key, which can be longer than a string of the protocol. */
 const MESSAGE_LENGTH_MAX = 1_000;
 
@@ -94,7 +96,7 @@ export class WriteCall {
         this.#conditions.push(
           key === null
             ? new EndOffsetCondition(target, expected)
-            : new LastOffsetCondition(target, null, new SearchKey(key), last),
+            : Object.assign(new LastOffsetCondition(target, null, new SearchKey(key), last), { own: asked.own }),
         );
       }
     }
@@ -150,7 +152,8 @@ export class WriteCall {
   }
 
   async #write(): Promise<Response> {
-    const deadlineMs = this.#call.services.clock.monotonicMs() + Math.min(this.#request.maxWaitMs, LOOKUP_WAIT_MS_MAX);
+    const startMs = this.#call.services.clock.monotonicMs();
+    const deadlineMs = startMs + Math.min(this.#request.maxWaitMs, LOOKUP_WAIT_MS_MAX);
     const all: Condition[] = [...this.#conditions, ...this.#saves];
     for (;;) {
       this.#requireLed();
@@ -162,7 +165,8 @@ export class WriteCall {
       if (this.#request.isRetry) this.#requireRemembered(written);
       for (const part of written) part.requireAcceptable();
       const undecided = all.filter((condition) => !condition.isDecidable());
-      const conflicts = undecided.length > 0 ? await this.#decide(undecided, deadlineMs) : conflictsOf(all);
+      const conflicts =
+        undecided.length > 0 ? await this.#decide(undecided, deadlineMs, startMs + INDEX_MS_MAX) : conflictsOf(all);
       if (conflicts.length > 0 && !written.some((part) => part.isStored())) return this.#refuse(conflicts);
       if (undecided.length === 0) return this.#done(this.#append(written));
     }
@@ -184,18 +188,25 @@ export class WriteCall {
   }
 
   /** Waits for the appends that the conditions depend on. Resolves to the conflicts that no later append can undo. */
-  async #decide(undecided: readonly Condition[], deadlineMs: number): Promise<Conflict[]> {
+  async #decide(undecided: readonly Condition[], deadlineMs: number, indexDeadlineMs: number): Promise<Conflict[]> {
     const [served, { clock }] = [this.#served, this.#call.services];
     const ends = new Map(this.#parts.map(({ target }) => [target, target.partition.log.logEndOffset]));
     const conflicts: Conflict[] = [];
+    let limitMs = Math.max(deadlineMs, indexDeadlineMs);
     for (const condition of undecided) {
       let isReached = true;
+      let untilMs = deadlineMs;
       if (condition instanceof LastOffsetCondition) {
-        const { key, target } = condition;
-        const covers = (offset: number): boolean => target.index?.covers(key, offset) === true;
-        isReached = await served.until(target, () => covers(ends.get(target)!), deadlineMs);
+        const { key, own, target } = condition;
+        const covers = (offset: number): boolean => target.index?.covers(key, offset, own) === true;
+        const { lastStableOffset } = target.partition;
+        untilMs = Math.max(deadlineMs, indexDeadlineMs);
+        isReached =
+          (await served.until(target, () => covers(lastStableOffset), untilMs)) &&
+          (await served.until(target, () => covers(ends.get(target)!), deadlineMs));
         if (isReached && !covers(Infinity)) {
           // A key that is written all the time is never without an append in flight.
+          limitMs = deadlineMs;
           const failure = await condition.verifyCommitted().then(() => null, asConflict);
           if (failure !== null) conflicts.push({ index: this.#conditions.indexOf(condition), ...failure });
           continue;
@@ -205,7 +216,8 @@ export class WriteCall {
         const isStable = (): boolean => target.partition.lastStableOffset >= ends.get(target)!;
         isReached = await served.until(target, isStable, deadlineMs, false);
       }
-      const leftMs = Math.max(0, deadlineMs - clock.monotonicMs());
+      limitMs = Math.min(limitMs, untilMs);
+      const leftMs = Math.max(0, untilMs - clock.monotonicMs());
       if (
         isReached &&
         (await served.lifetime.within(
@@ -214,10 +226,10 @@ export class WriteCall {
         ))
       )
         continue;
-      deadlineMs = -Infinity;
+      limitMs = -Infinity;
       break;
     }
-    if (conflicts.length > 0 || clock.monotonicMs() < deadlineMs) return conflicts;
+    if (conflicts.length > 0 || clock.monotonicMs() < limitMs) return conflicts;
     throw new KafkaError(ErrorCode.UNSTABLE_OFFSET_COMMIT, "a condition waits for a transaction or for the key index");
   }
 

@@ -2,6 +2,7 @@ import { ConflictError } from "../conflict_error.ts";
 import { requireLastOffset, suspectsOf } from "../key_lookup.ts";
 import type { KeyHolder } from "../key_lookup.ts";
 import type { SearchKey } from "../keys/index_part.ts";
+import type { OwnTransaction } from "../keys/pending_keys.ts";
 import type { OpenPartition } from "../open_partition.ts";
 import type { OwnedPartition } from "../owned_partition.ts";
 
@@ -29,6 +30,8 @@ export class LastOffsetCondition implements PartitionCondition {
   readonly target: OwnedPartition;
   readonly key: SearchKey;
   readonly expected: number | null;
+  /** The transaction that has this condition, if it has written other keys of `target` already. */
+  own: OwnTransaction | null = null;
   /** Null if no other partition counts. */
   readonly #topic: OpenTopic | null;
   #holders: KeyHolder<OpenPartition>[] = [];
@@ -46,7 +49,7 @@ export class LastOffsetCondition implements PartitionCondition {
   isDecidable(): boolean {
     this.#holders = [];
     for (const target of this.#searched) {
-      const status = target.index?.statusOf(this.key, this.#isPrepared) ?? null;
+      const status = target.index?.statusOf(this.key, this.#isPrepared, this.own) ?? null;
       if (status === null) return false;
       if (status.location !== null) this.#holders.push({ target, location: status.location });
     }
@@ -56,7 +59,7 @@ export class LastOffsetCondition implements PartitionCondition {
   async prepare(): Promise<void> {
     for (const target of this.#searched) {
       target.requireServed();
-      await target.withIndex((index) => index.untilSettled(this.key));
+      await target.withIndex((index) => index.untilSettled(this.key, this.own));
     }
     for (const { target } of this.#suspects) {
       const query = { key: this.key, from: this.expected!, to: this.expected! + 1, isReverse: false, count: 1 };

@@ -1,6 +1,7 @@
 import { SHARE_VERSION_FEATURE } from "../../cluster/metadata/record_versions.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import type { Offset } from "../../core/model/offsets.ts";
+import { queueOf } from "../../core/model/queue_names.ts";
 import { Acknowledgement } from "../coordinators/share/in_flight.ts";
 import type { AcknowledgedRange } from "../coordinators/share/in_flight.ts";
 import type { ShareTopicPartition } from "../coordinators/share/share_sessions.ts";
@@ -84,7 +85,7 @@ function acknowledgeOne(
   const topic = store.image.topicById(topicId);
   if (topic === undefined) return ErrorCode.UNKNOWN_TOPIC_ID;
   if (!mayRead(call, topic.name)) return ErrorCode.TOPIC_AUTHORIZATION_FAILED;
-  const ranges = rangesOf(batches, isRenewal);
+  const ranges = rangesOf(batches, isRenewal, queueOf(groupId) !== null);
   if (ranges === null) return ErrorCode.INVALID_REQUEST;
   if (topic.partitions[partition] === undefined) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION;
   if (ranges.length === 0) return ErrorCode.NONE;
@@ -93,14 +94,19 @@ function acknowledgeOne(
 }
 
 /** Null: they contradict themselves, each other or the version of the request. */
-function rangesOf(batches: readonly AcknowledgementBatch[], isRenewal: boolean): AcknowledgedRange[] | null {
+function rangesOf(
+  batches: readonly AcknowledgementBatch[],
+  isRenewal: boolean,
+  isOfQueue: boolean,
+): AcknowledgedRange[] | null {
   const ranges: AcknowledgedRange[] = [];
+  const isReturn = (type: number): boolean => isOfQueue && type === Acknowledgement.RETURN;
   let previousLast = -1;
   for (const { acknowledgeTypes: types, firstOffset: first, lastOffset: last } of batches) {
     const highest = isRenewal ? Acknowledgement.RENEW : Acknowledgement.REJECT;
     const isWrong = first > last || first < previousLast || types.length === 0 ||
       (types.length > 1 && types.length !== last - first + 1) ||
-      types.some((type) => type < Acknowledgement.GAP || type > highest);
+      types.some((type) => type < Acknowledgement.GAP || (type > highest && !isReturn(type)));
     if (isWrong) return null;
     previousLast = last;
     ranges.push({ first: first as Offset, last: last as Offset, types: types as Acknowledgement[] });

@@ -169,6 +169,13 @@ export function describeQueue(name: string, start: () => QueuePlace | Promise<Qu
       expect(await codeOf(jobs[0]!.atomic().add(queue, 1).commit())).toBe("INVALID_RECORD_STATE");
     });
 
+    test("a delayed job that its topic refuses is dead, and holds up no other", async () => {
+      const queue = await newQueue<string>();
+      await db.topic(queue.topic, { config: { "max.message.bytes": 10_000 } });
+      await queue.addMany(["x".repeat(50_000), "small"].map((value) => ({ value, delay: 50 })));
+      await untilCounts(queue, { waiting: 1, dead: 1 });
+    });
+
     test("the largest job survives a delay, a retry and its death", async () => {
       const queue = await db.queue(`q${count++}`, { values: "bytes" });
       const value = new Uint8Array(1 << 20).fill(7);

@@ -14,6 +14,7 @@ import {
   message,
   nullableBytes,
   nullableString,
+  nullableStruct,
   string,
   uuid,
 } from "../schema.ts";
@@ -47,6 +48,8 @@ export const databaseWriteRequest = message({
       leaderEpoch: int32(),
       /** Unless it is -1, a topic with another count is INVALID_PARTITIONS. */
       partitionCount: int32(),
+      /** Its transaction's earlier batches here, which must not have the key of any of these conditions. */
+      own: nullableStruct({ producerId: int64(), startOffset: int64() }, { default: null }),
       batches: array(bytes()),
       /** The last offset of a key, or without one the partition's end offset. */
       conditions: array({ key: nullableBytes(), expected: int64() }),

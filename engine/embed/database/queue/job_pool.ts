@@ -116,7 +116,7 @@ export class JobPool {
       for (const [run, atMs] of waiting) {
         if (atMs > arrivedByMs) break;
         waiting.delete(run);
-        acknowledge(run, Acknowledgement.RELEASE);
+        acknowledge(run, Acknowledgement.RETURN);
       }
     }
   }

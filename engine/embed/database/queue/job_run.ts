@@ -11,7 +11,7 @@ import type { Outcomes } from "./outcomes.ts";
 import { writeOf } from "./queue_topics.ts";
 import type { QueueCodec } from "./queue_topics.ts";
 import type { Delivery } from "./share_session.ts";
-import { ID_HEADER, attemptOf, deadPrefixOf, encodeJob, ownHeader, sizeOf, withOwnHeaders } from "./stored_job.ts";
+import { ID_HEADER, attemptOf, ownHeader, sizeOf, withOwnHeaders } from "./stored_job.ts";
 
 const ERROR_LENGTH_MAX = 8_192;
 /** A job of the largest size still fits with the queue's own headers. */
@@ -94,8 +94,8 @@ export class JobRun {
     const { topics } = this.#queue;
     const { record } = this.delivery;
     if (delayMs === null || sizeOf(record) > RETRY_BYTES_MAX) {
-      const dead = { ...withOwnHeaders(record, this.id, this.attempt), atMs: topics.nowMs, error: textOf(error) };
-      await this.outcome.settle(writeOf([topics.put(deadPrefixOf(this.id) + this.address, encodeJob(dead))]));
+      const dead = topics.bury(withOwnHeaders(record, this.id, this.attempt), this.address, textOf(error));
+      await this.outcome.settle(writeOf([dead]));
       return;
     }
     const next: RecordInput = withOwnHeaders(record, this.id, this.attempt + 1);

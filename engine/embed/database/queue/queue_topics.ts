@@ -9,7 +9,7 @@ import type { AnyCodec } from "../record_format.ts";
 import type { Session } from "../session.ts";
 import { TopicHandle } from "../topic.ts";
 import type { TopicPartitions } from "../topic_partitions.ts";
-import { OWN_HEADERS } from "./stored_job.ts";
+import { ID_HEADER, OWN_HEADERS, deadPrefixOf, encodeJob, ownHeader } from "./stored_job.ts";
 
 export type StateEntry = TopicEntry<Uint8Array>;
 
@@ -76,6 +76,11 @@ export class QueueTopics {
   /** A waiting job. */
   enqueue({ headers = NONE, key = null, value }: RecordInput): PlacedRecord {
     return { target: this.jobs.nextWithoutKey(undefined), input: { key, value, headers } };
+  }
+
+  /** A dead job. It must have its own headers, and `name` tells it from others with its ID. */
+  bury(job: RecordInput, name: string, error: string): PlacedRecord {
+    return this.put(deadPrefixOf(ownHeader(job, ID_HEADER)!) + name, encodeJob({ ...job, atMs: this.nowMs, error }));
   }
 
   put(key: string, value: Uint8Array | null): PlacedRecord {

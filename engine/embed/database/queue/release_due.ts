@@ -1,3 +1,6 @@
+import type { RecordInput } from "../../../core/model/records.ts";
+import { isTooLarge } from "../../../tools/client/batch_sender.ts";
+import type { PlacedRecord } from "../backend.ts";
 import { joined, writeOf } from "./queue_topics.ts";
 import type { QueueTopics, StateEntry } from "./queue_topics.ts";
 import { planSuccessor } from "./repeats.ts";
@@ -16,11 +19,26 @@ export async function releaseDue(topics: QueueTopics): Promise<boolean> {
     if ((bytes += entry.value.length) >= BYTES_MAX) break;
   }
   if (due.length === 0) return false;
-  const records = due.flatMap(({ value }) => {
-    const job = decodeJob(value);
-    if (job.schedule == null) return [topics.enqueue(job)];
-    return [topics.enqueue(withOwnHeaders(job, `${job.schedule.name}@${job.atMs}`)), ...planSuccessor(topics, job)];
-  });
-  await topics.session.writeInBackground(joined(topics.removal(due), writeOf(records)));
+  await release(topics, due);
   return true;
+}
+
+/** A job that the topic refuses, because somebody has lowered its limit, is dead and holds up no other. */
+async function release(topics: QueueTopics, due: readonly StateEntry[]): Promise<void> {
+  const move = (place: (job: RecordInput) => PlacedRecord): Promise<unknown> => {
+    const records = due.flatMap(({ value }) => {
+      const job = decodeJob(value);
+      if (job.schedule == null) return [place(job)];
+      return [place(withOwnHeaders(job, `${job.schedule.name}@${job.atMs}`)), ...planSuccessor(topics, job)];
+    });
+    return topics.session.writeInBackground(joined(topics.removal(due), writeOf(records)));
+  };
+  try {
+    await move((job) => topics.enqueue(job));
+  } catch (error) {
+    if (!isTooLarge(error)) throw error;
+    if (due.length === 1) return void (await move((job) => topics.bury(job, topics.newName(), error.message)));
+    await release(topics, due.slice(0, due.length >> 1));
+    await release(topics, due.slice(due.length >> 1));
+  }
 }

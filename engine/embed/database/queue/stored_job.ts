@@ -25,7 +25,7 @@ export const ATTEMPT_HEADER = `${OWN_HEADERS}attempt`;
 export const Prefix = {
   /** + time + "/" + a unique name: a StoredJob that waits for that time. */
   DUE: DUE_PREFIX,
-  /** + the ID, percent-encoded + "/" + its last address: a StoredJob with an error. */
+  /** + the ID, percent-encoded + "/" + a unique name: a StoredJob with an error. */
   DEAD: DEAD_PREFIX,
   /** + the ID: it has been added. */
   ID: "id/",

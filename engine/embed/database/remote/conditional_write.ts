@@ -10,6 +10,7 @@ import {
 } from "../../../core/wire/api/1005_database_write.ts";
 import type { InputOf } from "../../../core/wire/schema.ts";
 import { ConflictError } from "../../../database/conflict_error.ts";
+import type { OwnTransaction } from "../../../database/keys/pending_keys.ts";
 import { Refused } from "../../../tools/client/producer.ts";
 import type { PartitionBatches } from "../../../tools/client/producer.ts";
 import type { Check, GuardedMove } from "./group_plan.ts";
@@ -20,6 +21,7 @@ import type { Conflict } from "./write_queue.ts";
 export interface CheckedBatches extends PartitionBatches {
   readonly target: RemoteTarget;
   readonly checks: readonly Check[];
+  readonly own?: OwnTransaction | null;
 }
 
 type Terms = Omit<InputOf<typeof databaseWriteRequest>, "partitions" | "positions">;
@@ -31,11 +33,12 @@ export async function writeConditionally(
   moves: readonly GuardedMove[],
   terms: Terms,
 ): Promise<readonly number[]> {
-  const partitions = parts.map(({ batches, checks, route }) => ({
+  const partitions = parts.map(({ batches, checks, own = null, route }) => ({
     topicId: route.topic.place.id,
     partition: route.index,
     leaderEpoch: route.leaderEpoch,
     partitionCount: checks.reduce((count, check) => Math.max(count, check.partitionCount), -1),
+    own,
     batches,
     conditions: checks.map(({ expected, key }) => ({
       key: key?.bytes ?? null,

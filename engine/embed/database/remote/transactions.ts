@@ -2,6 +2,7 @@ import type { Client } from "../../../cluster/client/client.ts";
 import { TRANSACTION_KEY, findCoordinator } from "../../../cluster/client/coordinators.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
+import { producerIdOf } from "../../../core/model/record_batch.ts";
 import { databaseWriteRequest } from "../../../core/wire/api/1005_database_write.ts";
 import { binaryOf } from "../../../database/keys/index_part.ts";
 import { allOf } from "../../../io/async/wait.ts";
@@ -147,11 +148,13 @@ class Steps {
 
   #writeConditionally(client: Client, part: Part, batches: Uint8Array[], checks: readonly Check[]) {
     const { route, target } = part;
+    const [startOffset] = part.baseOffsets;
+    const own = startOffset === undefined ? null : { producerId: producerIdOf(part.batches[0]!, 0), startOffset };
     requireServed(client, databaseWriteRequest, CONDITIONS);
     const { bumpsEpoch: addsPartition, transactionalId } = this.#producer;
     const maxWaitMs = KEY_WAIT_MS.min + this.#link.machine.random.below(KEY_WAIT_MS.spread);
     const terms = { transactionalId, addsPartition, isRetry: false, maxWaitMs };
-    return writeConditionally(client, [{ route, target, batches, checks }], [], terms).catch((error: unknown) => {
+    return writeConditionally(client, [{ route, target, batches, checks, own }], [], terms).catch((error: unknown) => {
       throw error instanceof Conflicts ? withRepeated(error, part, checks) : error;
     });
   }

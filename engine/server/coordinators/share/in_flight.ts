@@ -19,6 +19,8 @@ export const Acknowledgement = {
   RELEASE: 2,
   REJECT: 3,
   RENEW: 4,
+  /** Millrace's own, for job queues: a RELEASE of a record that no handler has seen, so its delivery does not count. */
+  RETURN: 100,
 } as const;
 export type Acknowledgement = (typeof Acknowledgement)[keyof typeof Acknowledgement];
 
@@ -402,6 +404,10 @@ export class InFlight {
         break;
       case Acknowledgement.RELEASE:
         this.#letGo(span, afterRelease(span, limits));
+        break;
+      case Acknowledgement.RETURN:
+        this.#letGo(span, RecordState.AVAILABLE);
+        span.deliveryCount--;
         break;
       case Acknowledgement.REJECT:
         this.#letGo(span, givenUp(limits));

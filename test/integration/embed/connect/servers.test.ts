@@ -6,6 +6,7 @@ import {
   listTransactionsRequest,
   listTransactionsResponse,
 } from "../../../../engine/core/wire/api/66_list_transactions.ts";
+import { hashKey } from "../../../../engine/database/keys/key_hash.ts";
 import { UnknownOutcomeError, connect } from "../../../../engine/embed/index.ts";
 import type { ConnectionTopic } from "../../../../engine/embed/index.ts";
 import { TRUST, portOf, startSecured } from "../../../support/broker/secured.ts";
@@ -166,3 +167,30 @@ test("writes that share a failed check are all refused by one transaction", asyn
   ]);
   expect(await cluster.kit.records("results", { isolation: "uncommitted" })).toHaveLength(31);
 });
+
+test("a transaction's conditions do not wait for its own records, however many or alike their keys are", async () => {
+  await using cluster = await nodes(2);
+  await using db = await connect(cluster.target, { timeout: 10_000 });
+  const [topic, other] = await Promise.all([db.topic("t"), db.topic("other")]);
+  const byHash = new Map<number, string>();
+  let twin = "";
+  let key = "";
+  for (let at = 0; twin === key; at++) {
+    key = `k${at}`;
+    twin = byHash.getOrInsert(hashKey(Buffer.from(key), 0, key.length) >> 1, key);
+  }
+  await topic.get(key);
+  const absent = { ifLastOffset: null };
+  await db.atomic().append(topic, { key, value: 1 }).append(other, { value: 1 }).check(topic, twin, absent).commit();
+  for (const [round, count] of [10_000, 120_000].entries()) {
+    const write = db.atomic();
+    for (let at = 0; at < count; at++) write.append(topic, { key: `${round} ${at}`, value: at }, absent);
+    expect(await write.commit()).toHaveLength(count);
+  }
+  const again = db
+    .atomic()
+    .append(topic, { key: twin, value: 1 })
+    .append(other, { value: 2 })
+    .check(topic, key, absent);
+  await expect(again.commit()).rejects.toMatchObject({ code: "CONFLICT" });
+}, 120_000);

@@ -259,6 +259,13 @@ describe("the window of a job queue", () => {
     expect(window.acquire("a", [range(1_001, 2_000)], 100, true, ms(9))).toMatchObject([range(1_001, 1_019)]);
   });
 
+  test("does not count a delivery that was returned unseen", () => {
+    const window = ofQueue();
+    window.acquire("a", [range(0, 1)], 2, true, ms(9));
+    window.acknowledge("a", [ack(0, 1, RELEASE, Acknowledgement.RETURN)], ms(9));
+    expect(window.acquire("a", [range(0, 1)], 2, true, ms(9)).map(({ deliveryCount }) => deliveryCount)).toEqual([2, 1]);
+  });
+
   test("never gives up a record, and its delivery count stays within 16 bits", () => {
     const window = ofQueue();
     for (let delivery = 0; delivery < 33_000; delivery++) {
