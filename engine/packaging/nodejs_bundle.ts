@@ -69,16 +69,21 @@ export async function bundleForNodejs({ entry, outFile, plugins = [] }: BundleOp
     plugins: [...plugins, builtWebUi(await buildScript()), TWINS, relativePaths(dirname(outFile))],
   });
   const temporary = `${outFile}.${process.pid}`;
-  await Bun.write(temporary, withoutIndentation(await outputs[0]!.text()));
+  await Bun.write(temporary, withoutSpaces(await outputs[0]!.text()));
   renameSync(temporary, outFile);
 }
 
-/** Saves about 400 KB. A module with an indented line in a template literal stays as it is. */
-function withoutIndentation(bundle: string): string {
+/** Saves about 750 KB. A module in whose template literals it would change something keeps those spaces. */
+function withoutSpaces(bundle: string): string {
   const transpiler = new Bun.Transpiler({ loader: "js", minifyWhitespace: true, deadCodeElimination: false });
   const modules = bundle.split(/^(?=\/\/ \S+\.ts$)/m).map((text) => {
     const flat = text.replaceAll(/^ +/gm, "");
-    return transpiler.transformSync(flat) === transpiler.transformSync(text) ? flat : text;
+    // Only in lines without a template, a regular expression or a comment.
+    const tight = flat.replaceAll(/^[^'`/\n]+$/gm, (line) =>
+      line.replaceAll(/"(?:[^"\\]|\\.)*"| ?([=,:;{}()&|?<>!]) ?/g, (text, mark?: string) => mark ?? text),
+    );
+    const meaning = transpiler.transformSync(text);
+    return [tight, flat].find((each) => transpiler.transformSync(each) === meaning) ?? text;
   });
   return modules.join("");
 }

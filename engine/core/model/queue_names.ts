@@ -22,3 +22,7 @@ export function stateTopicOf(queue: string): string {
 export function queueOf(name: string): string | null {
   return name.startsWith(JOBS_PREFIX) ? name.slice(JOBS_PREFIX.length) : null;
 }
+
+export function queueOfState(topic: string): string | null {
+  return topic.startsWith(STATE_PREFIX) ? topic.slice(STATE_PREFIX.length) : null;
+}

@@ -162,3 +162,15 @@ test("takes TLS and SASL settings from a client file", async () => {
   const at = ["-b", address, "--command-config", file("client", { "security.protocol": "SASL_SSL", ...properties })];
   expect(await printed(["queues", ...at, "retry", "secret", "--all"])).toBe("Retried 1 dead job of secret.\n");
 }, 60_000);
+
+test("says which queues it leaves out because they lack a topic", async () => {
+  await using directory = newDirectory();
+  {
+    await using db = await openDatabase(directory.target);
+    await Promise.all([db.topic("millrace-queue.a"), db.topic("millrace-queue-state.b")]);
+  }
+  const { code, error, out } = await millrace(["queues", "-b", directory.target, "--json"]);
+  expect([code, out]).toEqual([0, "[]\n"]);
+  expect(error).toContain("a is left out until a program opens it: it lacks millrace-queue-state.a");
+  expect(error).toContain("b is left out until a program opens it: it lacks millrace-queue.b");
+});

@@ -6,6 +6,7 @@ import { untilAborted } from "../../../io/async/wait.ts";
 import { keepingAlive } from "../../../io/keep_alive.ts";
 import type * as Api from "../api.ts";
 import { requireCount } from "../arguments.ts";
+import type { PlannedWrite } from "../backend.ts";
 import { codecOf } from "../record_format.ts";
 import type { AnyCodec } from "../record_format.ts";
 import { SIGNAL_OPTION, liveSignal } from "../session.ts";
@@ -109,12 +110,16 @@ export class QueueHandle implements Api.Queue<unknown> {
     QUEUES.set(this, this.#queue);
   }
 
-  async add(value: unknown, options: Api.JobOptions & Api.SignalOption = NO_OPTIONS): Promise<string> {
+  add(value: unknown, options: Api.JobOptions & Api.SignalOption = NO_OPTIONS): Promise<string> {
+    if (options !== NO_OPTIONS) return this.#addWith(value, options);
+    const plan = (): PlannedWrite => writeOf(planJob(this.#queue, value, options).records);
+    return this.#topics.session.write(plan, undefined).then(idOfFirst);
+  }
+
+  async #addWith(value: unknown, options: Api.JobOptions & Api.SignalOption): Promise<string> {
     this.#topics.session.requireOpen();
-    if (options !== NO_OPTIONS) requireKnown(options, ADD_OPTIONS);
-    const job = planJob(this.#queue, value, options);
-    if (job.id !== null) return (await this.#addAll([job], options))[0]!;
-    return idOfAddress((await this.#topics.write(writeOf(job.records), options.signal))[0]!);
+    requireKnown(options, ADD_OPTIONS);
+    return (await this.#addAll([planJob(this.#queue, value, options)], options))[0]!;
   }
 
   async addMany(jobs: readonly Api.NewJob<unknown>[], options: Api.SignalOption = NO_OPTIONS): Promise<string[]> {
@@ -201,6 +206,10 @@ export class QueueHandle implements Api.Queue<unknown> {
     const signal = liveSignal((options as Api.SignalOption).signal);
     return untilAborted(keepingAlive(work()), signal).catch(session.rethrow);
   }
+}
+
+function idOfFirst(addresses: readonly Api.RecordAddress[]): string {
+  return idOfAddress(addresses[0]!);
 }
 
 /** An ID that is undefined by mistake must not select every job. */

@@ -1,7 +1,7 @@
 import type { Cluster } from "../../../cluster/client/cluster.ts";
 import { didYouMean } from "../../../core/base/spelling.ts";
 import { UsageError } from "../../../core/model/errors.ts";
-import { queueOf, stateTopicOf } from "../../../core/model/queue_names.ts";
+import { jobsTopicOf, queueOf, queueOfState, stateTopicOf } from "../../../core/model/queue_names.ts";
 import type { QueueCounts } from "../../../embed/database/api.ts";
 import { findQueue } from "../../../embed/database/queue/existing_queue.ts";
 import type { QueueHandle } from "../../../embed/database/queue/queue.ts";
@@ -52,7 +52,7 @@ Examples:
       const session = new Session(backend);
       try {
         backend.requireQueues();
-        const names = await queueNames(cluster);
+        const names = await queueNames(cluster, terminal);
         const find = (each: string): Promise<QueueHandle | null> => findQueue(session, backend, each);
         if (name === undefined) return await list(await Array.fromAsync(names, find), flags, terminal);
         const queue = names.includes(name) ? await find(name) : null;
@@ -84,9 +84,14 @@ function checkUsage(action: string, operands: readonly string[], flags: Flags): 
 }
 
 /** Sorted. A topic that a producer has created under such a name is no queue until a program opens it. */
-async function queueNames(cluster: Cluster): Promise<string[]> {
+async function queueNames(cluster: Cluster, terminal: Terminal): Promise<string[]> {
   const topics = new Set((await allTopics(cluster)).map(({ name }) => name));
-  return [...topics].flatMap((topic) => queueOf(topic) ?? []).filter((name) => topics.has(stateTopicOf(name)));
+  const names = new Set([...topics].flatMap((topic) => queueOf(topic) ?? queueOfState(topic) ?? []));
+  return [...names].filter((name) => {
+    const missing = [jobsTopicOf(name), stateTopicOf(name)].find((topic) => !topics.has(topic));
+    if (missing !== undefined) terminal.error(`${name} is left out until a program opens it: it lacks ${missing}\n`);
+    return missing === undefined;
+  });
 }
 
 function missingQueue(name: string, names: readonly string[]): UsageError {
