@@ -91,6 +91,7 @@ export const PLAN: readonly PlannedMeasurement[] = [
   plan("start", 2, "scaling start --sides millrace,kafka", COSTS, largeClusterTable),
   plan("database", 18, "database --rounds 3", EMBEDDED),
   plan("connect", 8, "connect", "docs/performance/connections.md"),
+  plan("queue", 5, "queue", "docs/performance/queues.md"),
   plan("runtimes", 6, "runtimes", EMBEDDED),
   plan("registry", 3, "registry", "docs/performance/schema-registry.md"),
   plan("zookeeper", 3, "zookeeper", "docs/performance/zookeeper.md"),

@@ -1,5 +1,5 @@
 /**
- * Compares `db.queue` on a broker with BullMQ on Valkey, both over TCP.
+ * Compares `db.queue` on a broker with BullMQ on Valkey, both over TCP. The source of docs/performance/queues.md.
  *
  *   bun bench/run.ts queue [--rounds 3] [--only PATTERN] [--seconds 1.2] [--delayed 1000000] [--client NAME] [--json]
  *
