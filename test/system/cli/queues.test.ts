@@ -40,7 +40,6 @@ test("counts the jobs of every queue of a cluster", async () => {
   const list = (...words: string[]) => printed(["queues", "-b", place.kit.bootstrapServers, ...words]);
   expect(await list("--json")).toBe("[]\n");
   await using db = await connect(place.target);
-  await db.topic("millrace-queue.half");
   await (await db.queue("bulk", { partitions: 3 })).addMany([{ value: 1 }, { value: 2 }, { value: 3 }]);
   const queue = await withDead(db, "emails", ["a", "b", "c"]);
   await queue.addMany([{ value: "runs" }, { value: "x", delay: 3_600_000 }, { value: "y", delay: 3_600_000 }]);
