@@ -96,7 +96,7 @@ export class WriteCall {
         this.#conditions.push(
           key === null
             ? new EndOffsetCondition(target, expected)
-            : Object.assign(new LastOffsetCondition(target, null, new SearchKey(key), last), { own: asked.own }),
+            : new LastOffsetCondition(target, null, new SearchKey(key), last, asked.own),
         );
       }
     }

@@ -31,7 +31,7 @@ export class LastOffsetCondition implements PartitionCondition {
   readonly key: SearchKey;
   readonly expected: number | null;
   /** The transaction that has this condition, if it has written other keys of `target` already. */
-  own: OwnTransaction | null = null;
+  readonly own: OwnTransaction | null;
   /** Null if no other partition counts. */
   readonly #topic: OpenTopic | null;
   #holders: KeyHolder<OpenPartition>[] = [];
@@ -39,7 +39,14 @@ export class LastOffsetCondition implements PartitionCondition {
   readonly #hidesExpected = new Map<OpenPartition, boolean>();
   #isPrepared = false;
 
-  constructor(target: OwnedPartition, topic: OpenTopic | null, key: SearchKey, expected: number | null) {
+  constructor(
+    target: OwnedPartition,
+    topic: OpenTopic | null,
+    key: SearchKey,
+    expected: number | null,
+    own: OwnTransaction | null = null,
+  ) {
+    this.own = own;
     this.target = target;
     this.#topic = topic;
     this.key = key;

@@ -19,6 +19,9 @@ import {
   uuid,
 } from "../schema.ts";
 
+/** The `shareAcquireMode` that asks for exactly `maxRecords`, and not for whole batches. */
+export const RECORD_LIMIT_MODE = 1;
+
 export const shareFetchRequest = message({
   name: "ShareFetchRequest",
   apiKey: 78,

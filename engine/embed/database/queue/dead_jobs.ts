@@ -6,7 +6,6 @@ import type { QueueTopics, StateEntry } from "./queue_topics.ts";
 import { ID_HEADER, Prefix, attemptOf, deadPrefixOf, decodeJob, ownHeader, withOwnHeaders } from "./stored_job.ts";
 
 const JOBS_MAX = 1_000;
-const BYTES_MAX = 1 << 20;
 
 export function deadJobOf(queue: QueueCodec, { offset, value: stored }: StateEntry): DeadJob<unknown> {
   const job = decodeJob(stored);
@@ -32,12 +31,7 @@ export async function removeDead(topics: QueueTopics, id: string | null, retries
   const endOffset = await topics.stateEnd(signal);
   let count = 0;
   for (let after = prefix; ;) {
-    const page: StateEntry[] = [];
-    let bytes = 0;
-    for await (const entry of topics.entries({ prefix, after, limit: JOBS_MAX, ...(signal && { signal }) })) {
-      page.push(entry);
-      if ((bytes += entry.value.length) >= BYTES_MAX) break;
-    }
+    const page = await topics.page({ prefix, after, limit: JOBS_MAX, ...(signal && { signal }) });
     if (page.length === 0) return count;
     const dead = page.filter(({ offset }) => offset < endOffset);
     const jobs = retries ? dead.map(({ value }) => decodeJob(value)) : [];

@@ -93,7 +93,7 @@ export class JobPool {
   #fill(): void {
     if (this.#isDraining) return this.#giveBack(Infinity);
     const { concurrency } = this.#options.rules;
-    for (const waiting of this.#suspect === null ? [this.#suspects, this.#ahead] : [this.#ahead]) {
+    for (const waiting of [this.#suspects, this.#ahead]) {
       for (const run of waiting.keys()) {
         if (this.#running.size >= concurrency || (waiting === this.#suspects && this.#suspect !== null)) break;
         if (waiting === this.#suspects) this.#suspect = run;

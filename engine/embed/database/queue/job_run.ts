@@ -114,7 +114,7 @@ export class JobRun {
   }
 }
 
-/** Implements `Job` of api.ts. Its properties are its own, so that a handler can spread or destructure it. */
+/** Implements `Job` of api.ts. `atomic` is bound, so that a handler can destructure it. */
 class JobHandle implements Job<unknown> {
   readonly id: string;
   readonly value: unknown;

@@ -9,12 +9,13 @@ import type { AnyCodec } from "../record_format.ts";
 import type { Session } from "../session.ts";
 import { TopicHandle } from "../topic.ts";
 import type { TopicPartitions } from "../topic_partitions.ts";
-import { ID_HEADER, OWN_HEADERS, deadPrefixOf, encodeJob, ownHeader } from "./stored_job.ts";
+import { ID_HEADER, OWN_HEADERS, Prefix, deadPrefixOf, encodeJob, ownHeader, parseTimedKey } from "./stored_job.ts";
 
 export type StateEntry = TopicEntry<Uint8Array>;
 
 /** More of them borrow from the next millisecond. */
 const NAMES_PER_MS = 32;
+const PAGE_BYTES_MAX = 1 << 20;
 const NONE: readonly never[] = [];
 
 export function writeOf(records: readonly PlacedRecord[], conditions: readonly Condition[] = NONE): PlannedWrite {
@@ -113,6 +114,23 @@ export class QueueTopics {
 
   entries(options: KeysOptions): AsyncGenerator<StateEntry, void, undefined> {
     return this.#stateHandle.entries({ ...options, partition: 0 }) as AsyncGenerator<StateEntry, void, undefined>;
+  }
+
+  /** The first entries of a listing, as many as suit one write. */
+  async page(options: KeysOptions): Promise<StateEntry[]> {
+    const page: StateEntry[] = [];
+    let bytes = 0;
+    for await (const entry of this.entries(options)) {
+      page.push(entry);
+      if ((bytes += entry.value.length) >= PAGE_BYTES_MAX) break;
+    }
+    return page;
+  }
+
+  /** Infinity if no job is delayed. */
+  async firstDueMs(): Promise<number> {
+    const [first] = await Array.fromAsync(this.keys({ prefix: Prefix.DUE, limit: 1 }));
+    return first === undefined ? Infinity : parseTimedKey(first).atMs;
   }
 }
 

@@ -10,6 +10,7 @@ import {
 } from "../../../core/wire/api/76_share_group_heartbeat.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
 import type { Stop } from "../../../io/async/wait.ts";
+import { JOIN_EPOCH, LEAVE_EPOCH } from "../../../server/coordinators/group/consumer/member.ts";
 import { CoordinatorRoute, TopicRoutes } from "../../../tools/client/routes.ts";
 import type { PartitionRoute } from "../../../tools/client/routes.ts";
 import { requireServed } from "../remote/link.ts";
@@ -17,8 +18,6 @@ import type { Link } from "../remote/link.ts";
 import { findTopic } from "../remote/topic_requests.ts";
 import type { QueueTopics } from "./queue_topics.ts";
 
-export const JOIN_EPOCH = 0;
-export const LEAVE_EPOCH = -1;
 const LEAVE_MS_MAX = 1_000;
 
 export class ShareLink {

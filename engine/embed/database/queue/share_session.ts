@@ -6,14 +6,14 @@ import type { Offset } from "../../../core/model/offsets.ts";
 import { leaderEpochOf, nextOffsetOf } from "../../../core/model/record_batch.ts";
 import type { StoredRecord } from "../../../core/model/records.ts";
 import { describeQueueRequest } from "../../../core/wire/api/1007_describe_queue.ts";
-import { shareFetchRequest, shareFetchResponse } from "../../../core/wire/api/78_share_fetch.ts";
+import { RECORD_LIMIT_MODE, shareFetchRequest, shareFetchResponse } from "../../../core/wire/api/78_share_fetch.ts";
 import { shareAcknowledgeRequest, shareAcknowledgeResponse } from "../../../core/wire/api/79_share_acknowledge.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
 import { RunRecords } from "../../../database/reader/run_records.ts";
 import { ignore } from "../../../io/async/wait.ts";
 import type { Cancel, Clock } from "../../../io/clock.ts";
 import { Acknowledgement } from "../../../server/coordinators/share/in_flight.ts";
-import { FINAL_EPOCH, INITIAL_EPOCH } from "../../../server/coordinators/share/share_sessions.ts";
+import { FINAL_EPOCH, INITIAL_EPOCH, epochAfter } from "../../../server/coordinators/share/share_sessions.ts";
 import type { AcknowledgementBatch } from "../../../server/kafka/share_requests.ts";
 import { damaged, shareRunOf } from "../../../tools/client/fetch_partitions.ts";
 import type { PartitionRoute } from "../../../tools/client/routes.ts";
@@ -24,10 +24,7 @@ type Fetched = ValueOf<typeof shareFetchResponse>["responses"][number]["partitio
 /** A leader that has lost its power is noticed only after this. */
 const WAIT_MS = 1_000;
 const FETCH_BYTES_MAX = 4 << 20;
-/** Asks for exactly `maxRecords`, and not for whole batches. */
-const RECORD_LIMIT_MODE = 1;
 const RENEWALS_PER_LEASE = 5;
-const EPOCH_MAX = 2 ** 31 - 1;
 const CLOSE_MS_MAX = 5_000;
 const NO_QUEUES = "has no job queues: upgrade it to Millrace 0.4 or later, or move the partition";
 
@@ -206,7 +203,7 @@ export class ShareSession {
 
   #nextEpoch(): number {
     const epoch = this.#epoch;
-    this.#epoch = (epoch % EPOCH_MAX) + 1;
+    this.#epoch = epochAfter(epoch);
     return epoch;
   }
 

@@ -30,9 +30,8 @@ async function forgetIds(topics: QueueTopics): Promise<void> {
       topics.entries({ prefix: Prefix.ADDED, before: Prefix.ADDED + padded(Math.max(0, atMs - ID_KEPT_MS)), limit }),
     );
   if ((await addedBefore(topics.nowMs, 1)).length === 0) return;
-  const [firstDue] = await Array.fromAsync(topics.keys({ prefix: Prefix.DUE, limit: 1 }));
+  const dueMs = await topics.firstDueMs();
   const [oldest] = await Array.fromAsync(new TopicHandle(topics.jobs, codecOf("bytes")).read({ limit: 1 }));
-  const dueMs = firstDue === undefined ? Infinity : parseTimedKey(firstDue).atMs;
   const passedMs = Math.min(topics.nowMs, dueMs, oldest?.timestamp ?? Infinity);
   for (let old; (old = await addedBefore(passedMs, IDS_MAX)).length > 0;) {
     const ids = old.map(({ key }) => topics.put(Prefix.ID + parseTimedKey(key).name, null));

@@ -3,7 +3,6 @@ import { Lifetime } from "../../../io/async/lifetime.ts";
 import { releaseDue } from "./release_due.ts";
 import type { QueueTopics } from "./queue_topics.ts";
 import type { ShareLink } from "./share_link.ts";
-import { Prefix, parseTimedKey } from "./stored_job.ts";
 import { sweep } from "./sweep.ts";
 import { Trouble } from "./trouble.ts";
 
@@ -33,7 +32,7 @@ export class Upkeep {
     this.#lifetime = new Lifetime(session.backend.machine.clock);
     const sweeping = new Lifetime(session.backend.machine.clock);
     topics.onDue = (atMs) => this.#noteDue(atMs);
-    session.onClose(() => this.stop());
+    session.onClose(() => this.#lifetime.stop());
     this.#lifetime.onStop(() => sweeping.stop());
     void this.#repeat(this.#lifetime, "the release of delayed jobs", 0, () => this.#release());
     void this.#repeat(sweeping, "the clean-up", SWEEP_MS, () => sweep(topics, shares).then(() => SWEEP_MS));
@@ -43,10 +42,6 @@ export class Upkeep {
   volunteer(): void {
     this.#isOnStandby = false;
     this.#lifetime.wake();
-  }
-
-  stop(): void {
-    this.#lifetime.stop();
   }
 
   #noteDue(atMs: number): void {
@@ -64,7 +59,7 @@ export class Upkeep {
         pauseMs = await step();
         trouble.end();
       } catch (error) {
-        if (this.#topics.isDeleted) return this.stop();
+        if (this.#topics.isDeleted) return this.#lifetime.stop();
         if (!lifetime.isStopped && !(error instanceof ConflictError)) trouble.note(error as Error);
         pauseMs = Math.max(firstMs, POLL_MS);
       }
@@ -76,8 +71,7 @@ export class Upkeep {
     const ownDueMs = this.#ownDueMs;
     this.#wakeAtMs = 0;
     if (ownDueMs <= topics.nowMs) this.#ownDueMs = Infinity;
-    const [first] = await Array.fromAsync(topics.keys({ prefix: Prefix.DUE, limit: 1 }));
-    const firstMs = first === undefined ? Infinity : parseTimedKey(first).atMs;
+    const firstMs = await topics.firstDueMs();
     const turnMs = Math.min(firstMs + (this.#isOnStandby ? STANDBY_MS : 0), Math.max(firstMs, ownDueMs));
     if (turnMs <= topics.nowMs) {
       this.#isOnStandby = true;

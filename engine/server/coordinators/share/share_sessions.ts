@@ -6,6 +6,10 @@ export const INITIAL_EPOCH = 0;
 export const FINAL_EPOCH = -1;
 const EPOCH_MAX = 2 ** 31 - 1;
 
+export function epochAfter(epoch: number): number {
+  return epoch >= EPOCH_MAX ? 1 : epoch + 1;
+}
+
 export interface ShareTopicPartition {
   readonly topicId: Uuid;
   readonly partition: number;
@@ -51,7 +55,7 @@ export class ShareSession {
   }
 
   nextEpoch(): void {
-    this.epoch = this.epoch >= EPOCH_MAX ? 1 : this.epoch + 1;
+    this.epoch = epochAfter(this.epoch);
   }
 }
 

@@ -24,7 +24,7 @@ import { FINAL_EPOCH, INITIAL_EPOCH } from "../../coordinators/share/share_sessi
 import type {
   SessionPartition, ShareSession, ShareTopicPartition,
 } from "../../coordinators/share/share_sessions.ts";
-import { shareFetchRequest, shareFetchResponse } from "../../../core/wire/api/78_share_fetch.ts";
+import { RECORD_LIMIT_MODE, shareFetchRequest, shareFetchResponse } from "../../../core/wire/api/78_share_fetch.ts";
 import { findApi } from "../../../core/wire/apis.ts";
 import { encodeInto } from "../../../core/wire/codec.ts";
 import type { InputOf, ValueOf } from "../../../core/wire/schema.ts";
@@ -51,7 +51,6 @@ import { requestTurn } from "../turns.ts";
 type Request = ValueOf<typeof shareFetchRequest>;
 type PartitionAnswer = InputOf<typeof shareFetchResponse>["responses"][number]["partitions"][number];
 
-const RECORD_LIMIT_MODE = 1;
 /** A load does its work after an await, where no turn can measure it. Each costs some tens of microseconds. */
 const LOADS_PER_TURN = 128;
 const NO_LEADER = { leaderId: 0, leaderEpoch: 0 } as const;
