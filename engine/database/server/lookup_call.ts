@@ -116,6 +116,7 @@ export class LookupCall {
         stableOffset: lastStableOffset,
         highWatermark,
         compactedTo: isCompacted(log.config) ? log.compaction.reachedOffset : -1,
+        nowMs: target.machine.clock.wallMs(),
         indexedTo: target.indexInUse?.endOffset ?? 0,
         found,
         results,

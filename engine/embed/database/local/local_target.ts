@@ -102,6 +102,10 @@ export class LocalTarget implements Target {
     return hit?.offset ?? null;
   }
 
+  leaderTimeMs(): number {
+    return this.source.machine.clock.wallMs();
+  }
+
   isCompactedBeyond(offset: number): boolean {
     return this.source.partition.log.isCompactedBeyond(offset);
   }

@@ -58,7 +58,7 @@ export function planJob(queue: QueueCodec, value: unknown, options: JobOptions):
   const record = dueMs === null ? topics.enqueue(job) : delayed(topics, job, dueMs);
   if (options.id === undefined) return { topics, id, idKey: null, dueMs, records: [record] };
   const idKey = Prefix.ID + id;
-  const added = timedKey(Prefix.ADDED, dueMs ?? topics.nowMs, id);
+  const added = timedKey(Prefix.ADDED, dueMs ?? topics.clock.latestMs, id);
   return { topics, id, idKey, dueMs, records: [record, topics.put(idKey, PRESENT), topics.put(added, PRESENT)] };
 }
 
@@ -67,15 +67,15 @@ export function delayed(topics: QueueTopics, job: RecordInput, atMs: number): Pl
   return topics.put(key, encodeJob({ ...job, atMs }));
 }
 
-function dueTimeOf(topics: QueueTopics, options: JobOptions): number | null {
+function dueTimeOf({ clock }: QueueTopics, options: JobOptions): number | null {
   const { at, delay } = options;
   if (at === undefined && delay === undefined) return null;
   requireAtMostOne(options, ["delay", "at"]);
   requireCount("delay", typeof delay === "number" && delay > 0 ? Math.ceil(delay) : delay);
-  const { nowMs } = topics;
-  const dueMs = at === undefined ? nowMs + Math.ceil(delay!) : millisecondsOf("at", at);
+  if (delay === 0) return null;
+  const dueMs = at === undefined ? clock.latestMs + Math.ceil(delay!) : millisecondsOf("at", at);
   if (dueMs > TIME_MS_MAX) throw new UsageError("this job would be due after the last Date: give milliseconds");
-  return dueMs > nowMs ? dueMs : null;
+  return dueMs > clock.earliestMs ? dueMs : null;
 }
 
 /**

@@ -99,7 +99,7 @@ export class JobRun {
       return;
     }
     const next: RecordInput = withOwnHeaders(record, this.id, this.attempt + 1);
-    const dueMs = Math.min(topics.nowMs + delayMs, TIME_MS_MAX);
+    const dueMs = Math.min(topics.clock.latestMs + delayMs, TIME_MS_MAX);
     await this.outcome.settle(writeOf([delayMs === 0 ? topics.enqueue(next) : delayed(topics, next, dueMs)]));
     if (delayMs > 0) topics.onDue(dueMs);
   }

@@ -84,6 +84,7 @@ export async function openQueue(session: Session, name: string, options: AnyQueu
     `${jobs.stored.id} ${state.stored.id}`,
     () => new OpenQueue(new QueueTopics(name, jobs, state)),
   );
+  await open.topics.clock.sync();
   return new QueueHandle(open, codec);
 }
 
@@ -169,7 +170,7 @@ export class QueueHandle implements Api.Queue<unknown> {
   repeat(name: string, value: unknown, options: Api.RepeatOptions): Promise<void> {
     const set = async (): Promise<void> => {
       requireId("the name", name);
-      const { nowMs: atMs } = this.#topics;
+      const atMs = this.#topics.clock.latestMs;
       const job = { ...encodeNewJob(this.#queue, value, options?.headers), atMs };
       const schedule = scheduleOf(name, options ?? NO_OPTIONS, atMs);
       await setRepeating(this.#topics, name, { ...job, schedule }, options.signal);

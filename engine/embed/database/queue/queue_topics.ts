@@ -9,6 +9,7 @@ import type { AnyCodec } from "../record_format.ts";
 import type { Session } from "../session.ts";
 import { TopicHandle } from "../topic.ts";
 import type { TopicPartitions } from "../topic_partitions.ts";
+import { QueueClock } from "./queue_clock.ts";
 import { ID_HEADER, OWN_HEADERS, Prefix, deadPrefixOf, encodeJob, ownHeader, parseTimedKey } from "./stored_job.ts";
 
 export type StateEntry = TopicEntry<Uint8Array>;
@@ -36,6 +37,7 @@ export class QueueTopics {
   readonly name: string;
   readonly session: Session;
   readonly jobs: TopicPartitions;
+  readonly clock: QueueClock;
   /** Told of each due time that this process has stored. */
   onDue: (atMs: number) => void = () => {};
   readonly #state: TopicPartitions;
@@ -47,18 +49,15 @@ export class QueueTopics {
     this.name = name;
     this.session = jobs.session;
     this.jobs = jobs;
+    this.clock = new QueueClock(this.session.backend.machine.clock, () => state.at(0).leaderTimeMs());
     this.#state = state;
     this.#stateHandle = new TopicHandle(state, codecOf("bytes"));
     this.#ownSuffix = this.session.backend.machine.random.uuid().slice(-12);
   }
 
-  get nowMs(): number {
-    return this.session.backend.machine.clock.wallMs();
-  }
-
   /** Unique, and later ones sort later, so that jobs with one due time keep their order. */
   newName(): string {
-    this.#serial = Math.max(this.#serial + 1, this.nowMs * NAMES_PER_MS);
+    this.#serial = Math.max(this.#serial + 1, this.clock.latestMs * NAMES_PER_MS);
     return this.#serial.toString(36).padStart(11, "0") + this.#ownSuffix;
   }
 
@@ -81,7 +80,8 @@ export class QueueTopics {
 
   /** A dead job. It must have its own headers, and `name` tells it from others with its ID. */
   bury(job: RecordInput, name: string, error: string): PlacedRecord {
-    return this.put(deadPrefixOf(ownHeader(job, ID_HEADER)!) + name, encodeJob({ ...job, atMs: this.nowMs, error }));
+    const atMs = this.clock.latestMs;
+    return this.put(deadPrefixOf(ownHeader(job, ID_HEADER)!) + name, encodeJob({ ...job, atMs, error }));
   }
 
   put(key: string, value: Uint8Array | null): PlacedRecord {

@@ -10,7 +10,7 @@ const JOBS_MAX = 2_000;
 
 /** Moves the earliest due jobs into the jobs topic. Resolves to whether there were any; rejects with ConflictError. */
 export async function releaseDue(topics: QueueTopics): Promise<boolean> {
-  const before = Prefix.DUE + padded(topics.nowMs + 1);
+  const before = Prefix.DUE + padded(topics.clock.earliestMs + 1);
   const due = await topics.page({ prefix: Prefix.DUE, before, limit: JOBS_MAX });
   if (due.length === 0) return false;
   await release(topics, due);

@@ -39,7 +39,7 @@ function nextTime({ cron, everyMs, timezone }: Schedule, lastMs: number, nowMs: 
 /** Stores the job for its next time after `job.atMs`. */
 export function planSuccessor(topics: QueueTopics, job: StoredJob): PlacedRecord[] {
   const { name } = job.schedule!;
-  const atMs = nextTime(job.schedule!, job.atMs, Math.max(job.atMs, topics.nowMs));
+  const atMs = nextTime(job.schedule!, job.atMs, Math.max(job.atMs, topics.clock.earliestMs));
   if (atMs === null) return [topics.put(Prefix.REPEAT + name, null)];
   const value = encodeJob({ ...job, atMs });
   return [topics.put(Prefix.REPEAT + name, value), topics.put(dueKeyOf(name, atMs), value)];
@@ -59,7 +59,7 @@ export async function setRepeating(topics: QueueTopics, name: string, job: Store
     ];
     try {
       await topics.write(writeOf(records, [topics.expect(key, entry?.offset ?? null)]), signal);
-      topics.onDue(topics.nowMs);
+      topics.onDue(topics.clock.earliestMs);
       return old !== null;
     } catch (error) {
       if (!(error instanceof ConflictError)) throw error;

@@ -29,10 +29,12 @@ async function forgetIds(topics: QueueTopics): Promise<void> {
     Array.fromAsync(
       topics.entries({ prefix: Prefix.ADDED, before: Prefix.ADDED + padded(Math.max(0, atMs - ID_KEPT_MS)), limit }),
     );
-  if ((await addedBefore(topics.nowMs, 1)).length === 0) return;
+  // One clock that is ahead deletes nothing.
+  const nowMs = Math.min(topics.clock.earliestMs, topics.session.backend.machine.clock.wallMs());
+  if ((await addedBefore(nowMs, 1)).length === 0) return;
   const dueMs = await topics.firstDueMs();
   const [oldest] = await Array.fromAsync(new TopicHandle(topics.jobs, codecOf("bytes")).read({ limit: 1 }));
-  const passedMs = Math.min(topics.nowMs, dueMs, oldest?.timestamp ?? Infinity);
+  const passedMs = Math.min(nowMs, dueMs, oldest?.timestamp ?? Infinity);
   for (let old; (old = await addedBefore(passedMs, IDS_MAX)).length > 0;) {
     const ids = old.map(({ key }) => topics.put(Prefix.ID + parseTimedKey(key).name, null));
     await topics.session.writeInBackground(joined(topics.removal(old), writeOf(ids)));

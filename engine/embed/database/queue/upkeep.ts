@@ -45,7 +45,7 @@ export class Upkeep {
   }
 
   #noteDue(atMs: number): void {
-    if (atMs < this.#topics.nowMs + 2 * POLL_MS) this.#ownDueMs = Math.min(this.#ownDueMs, atMs);
+    if (atMs < this.#topics.clock.latestMs + 2 * POLL_MS) this.#ownDueMs = Math.min(this.#ownDueMs, atMs);
     if (this.#ownDueMs < this.#wakeAtMs) this.#lifetime.wake();
   }
 
@@ -70,15 +70,17 @@ export class Upkeep {
     const topics = this.#topics;
     const ownDueMs = this.#ownDueMs;
     this.#wakeAtMs = 0;
-    if (ownDueMs <= topics.nowMs) this.#ownDueMs = Infinity;
-    const firstMs = await topics.firstDueMs();
+    if (ownDueMs <= topics.clock.earliestMs) this.#ownDueMs = Infinity;
+    const [firstMs] = await Promise.all([topics.firstDueMs(), topics.clock.sync()]);
+    const nowMs = topics.clock.earliestMs;
     const turnMs = Math.min(firstMs + (this.#isOnStandby ? STANDBY_MS : 0), Math.max(firstMs, ownDueMs));
-    if (turnMs <= topics.nowMs) {
+    if (turnMs <= nowMs) {
       this.#isOnStandby = true;
       if (await releaseDue(topics)) this.#isOnStandby = false;
       return 0;
     }
-    this.#wakeAtMs = Math.min(turnMs, this.#ownDueMs, topics.nowMs + POLL_MS);
-    return this.#wakeAtMs - topics.nowMs;
+    // All queues of a process poll at the same times, so that it wakes once for them.
+    this.#wakeAtMs = Math.min(turnMs, this.#ownDueMs, (Math.round(nowMs / POLL_MS) + 1) * POLL_MS);
+    return this.#wakeAtMs - nowMs;
   }
 }

@@ -182,6 +182,10 @@ export class RemoteTarget implements Target, FetchedPartition {
     return offset < 0 ? null : offset;
   }
 
+  async leaderTimeMs(): Promise<number> {
+    return (await this.#lookups.findings()).nowMs;
+  }
+
   async isCompactedBeyond(offset: number): Promise<boolean> {
     return this.#isCompacted && (await this.bounds()).compactedTo > offset;
   }
