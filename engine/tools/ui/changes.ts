@@ -62,5 +62,5 @@ export async function deleteGroup(context: RequestContext, { group }: ApiRequest
   const {
     results: [result],
   } = await client.call(call, { groupsNames: [group] });
-  refuseError(result.errorCode, group);
+  refuseError(result.errorCode, group, result.errorMessage);
 }

@@ -23,13 +23,18 @@ type GroupKind = (typeof GROUP_KINDS)[number];
 
 const KIND_OF_TIME = /^(\w+)\.(session\.timeout|heartbeat\.interval)\.ms$/;
 
+/** With other values, a job queue would skip jobs, or run aborted ones. */
+const QUEUE_REQUIREMENTS = [
+  ["share.auto.offset.reset", "earliest"],
+  ["share.isolation.level", "read_committed"],
+] as const;
+
 /**
  * They replace the broker's defaults and ignore its bounds, so a job queue needs no set-up. It has no delivery limit,
  * at which the broker would drop a job: workers keep such a job as dead.
  */
 const QUEUE_DEFAULTS: ReadonlyMap<string, ConfigValue> = new Map<string, ConfigValue>([
-  ["share.auto.offset.reset", "earliest"],
-  ["share.isolation.level", "read_committed"],
+  ...QUEUE_REQUIREMENTS,
   ["share.delivery.count.limit", 2 ** 31 - 1],
   ["share.partition.max.record.locks", 10_000],
   ["share.record.lock.duration.ms", 15_000],
@@ -117,6 +122,10 @@ export function groupConfigsRefusal(
   before: Values = new Map(),
 ): Outcome | null {
   if (groupId === "") return refused(ErrorCode.INVALID_REQUEST, "Default group resources are not allowed.");
+  for (const [name, value] of queueOf(groupId) === null ? [] : QUEUE_REQUIREMENTS) {
+    const isWrong = (values.get(name) ?? value) !== value && !before.has(name);
+    if (isWrong) return refused(ErrorCode.INVALID_CONFIG, `The group of a job queue needs ${name}=${value}.`);
+  }
   const reasons = groupConfigProblems(config, values);
   const known = reasons.length === 0 ? [] : groupConfigProblems(config, before);
   const reason = reasons.find((text) => !known.includes(text));

@@ -37,6 +37,7 @@ import {
   deleteShareOffsets,
   describeShareOffsets,
   initializedOffsets,
+  queueRefusal,
 } from "./share/share_offsets.ts";
 import type {
   AlteredTopic,
@@ -258,7 +259,7 @@ export class GroupCoordinator {
     asked: readonly NewOffsets[],
   ): Promise<readonly AlteredTopic[] | KafkaError> {
     if (groupId === "") return new KafkaError(ErrorCode.INVALID_GROUP_ID, "The group id is empty.");
-    return this.#orRefusal(groupId, ({ state }) => {
+    return queueRefusal(groupId, this.#options.store.image) ?? this.#orRefusal(groupId, ({ state }) => {
       state.admitGroup(groupId);
       return alterShareOffsets(state.share, groupId, state.groups.has(groupId), asked, this.#options.store.image);
     });
@@ -269,7 +270,7 @@ export class GroupCoordinator {
     topicNames: readonly string[],
   ): Promise<readonly DeletedTopicOffsets[] | KafkaError> {
     if (groupId === "") return new KafkaError(ErrorCode.INVALID_GROUP_ID, "The group id is empty.");
-    return this.#orRefusal(groupId, ({ state }) =>
+    return queueRefusal(groupId, this.#options.store.image) ?? this.#orRefusal(groupId, ({ state }) =>
       deleteShareOffsets(state.share, groupId, topicNames, this.#options.store.image));
   }
 
@@ -434,7 +435,9 @@ export class GroupCoordinator {
     return this.#inShard(groupId, async (shard) => {
       const { groups, offsets } = shard.state;
       const group = groups.get(groupId);
-      const verdict = group?.judgeDelete() ?? ErrorCode.GROUP_ID_NOT_FOUND;
+      // A group of another type under a queue's name keeps the workers out, and must be deletable.
+      const ofQueue = group?.type === "share" ? queueRefusal(groupId, this.#options.store.image) : null;
+      const verdict = ofQueue?.errorCode ?? group?.judgeDelete() ?? ErrorCode.GROUP_ID_NOT_FOUND;
       if (verdict !== ErrorCode.NONE) return verdict;
       const refused = await this.#deleteShareStates(shard.state, groupId);
       if (refused !== ErrorCode.NONE) return refused;

@@ -9,6 +9,7 @@
  *
  * NON_EMPTY_GROUP, GROUP_ID_NOT_FOUND for a group of another protocol, INVALID_GROUP_ID for "";
  * UNKNOWN_TOPIC_OR_PARTITION by partition, and for a topic that there is nothing to delete of.
+ * POLICY_VIOLATION for the group of a job queue.
  */
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError } from "../../../core/model/errors.ts";

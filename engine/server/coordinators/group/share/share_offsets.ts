@@ -5,6 +5,7 @@ import type { PartitionEnds } from "../../../../cluster/store/partition_ends.ts"
 import { ErrorCode } from "../../../../core/model/error_code.ts";
 import { KafkaError } from "../../../../core/model/errors.ts";
 import type { Offset } from "../../../../core/model/offsets.ts";
+import { queueOf } from "../../../../core/model/queue_names.ts";
 import { ShareGroup } from "./share_group.ts";
 import type { ShareGroups } from "./share_groups.ts";
 import type { NamedPartitions } from "./share_records.ts";
@@ -111,6 +112,14 @@ function offsetOf(
 }
 
 const NOTHING_STORED: StateSummary = { startOffset: UNKNOWN, deliveryCompleteCount: UNKNOWN, leaderEpoch: 0 };
+
+/** Only its share group knows which jobs of a queue are finished, so that state lasts as long as the jobs. */
+export function queueRefusal(groupId: string, image: MetadataImage): KafkaError | null {
+  if (queueOf(groupId) === null || image.topic(groupId) === undefined) return null;
+  const harm = "This group records which jobs of a queue are finished, so changing it would lose or repeat jobs.";
+  const advice = "Add a job to run it again. To delete the group, first delete the queue with db.deleteQueue.";
+  return new KafkaError(ErrorCode.POLICY_VIOLATION, `${harm} ${advice}`);
+}
 
 /**
  * Moves an empty group, which is made where there is none, to other offsets. Rejects with NON_EMPTY_GROUP, or
