@@ -9,6 +9,9 @@ export const KEEP_JOBS = { "cleanup.policy": "delete", "retention.ms": "-1", "re
 export const DUE_PREFIX = "due/";
 export const DEAD_PREFIX = "dead/";
 
+/** The share sessions of `queue.work` have member IDs with this prefix. Those of Kafka's clients have no dot. */
+export const WORKER_PREFIX = "millrace.";
+
 /** Also the name of its share group. */
 export function jobsTopicOf(queue: string): string {
   return JOBS_PREFIX + queue;

@@ -29,13 +29,9 @@ const QUEUE_REQUIREMENTS = [
   ["share.isolation.level", "read_committed"],
 ] as const;
 
-/**
- * They replace the broker's defaults and ignore its bounds, so a job queue needs no set-up. It has no delivery limit,
- * at which the broker would drop a job: workers keep such a job as dead.
- */
+/** They replace the broker's defaults and ignore its bounds, so a job queue needs no set-up. */
 const QUEUE_DEFAULTS: ReadonlyMap<string, ConfigValue> = new Map<string, ConfigValue>([
   ...QUEUE_REQUIREMENTS,
-  ["share.delivery.count.limit", 2 ** 31 - 1],
   ["share.partition.max.record.locks", 10_000],
   ["share.record.lock.duration.ms", 15_000],
 ]);

@@ -8,7 +8,14 @@ import type { PlacedRecord, PlannedWrite } from "../backend.ts";
 import { encodeRecord, encodeText } from "../record_format.ts";
 import { joined, writeOf } from "./queue_topics.ts";
 import type { QueueCodec, QueueTopics } from "./queue_topics.ts";
-import { OWN_HEADERS, Prefix, encodeJob, sizeOf, timedKey, withOwnHeaders } from "./stored_job.ts";
+import {
+  OWN_HEADERS,
+  Prefix,
+  encodeJob,
+  sizeOf,
+  timedKey,
+  withOwnHeaders,
+} from "../../../server/coordinators/share/stored_job.ts";
 
 export const JOB_OPTIONS = { id: null, delay: null, at: null, headers: null };
 export const JOB_BYTES_MAX = 1 << 20;

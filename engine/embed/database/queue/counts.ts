@@ -2,7 +2,7 @@ import type { QueueCounts } from "../api.ts";
 import type { Target } from "../backend.ts";
 import type { QueueTopics } from "./queue_topics.ts";
 import type { ShareLink } from "./share_link.ts";
-import { Prefix } from "./stored_job.ts";
+import { Prefix } from "../../../server/coordinators/share/stored_job.ts";
 
 const BUFFER_BYTES = 1 << 20;
 

@@ -3,7 +3,15 @@ import type { DeadJob } from "../api.ts";
 import { codecOf } from "../record_format.ts";
 import { QueueCodec, joined, writeOf } from "./queue_topics.ts";
 import type { QueueTopics, StateEntry } from "./queue_topics.ts";
-import { ID_HEADER, Prefix, attemptOf, deadPrefixOf, decodeJob, ownHeader, withOwnHeaders } from "./stored_job.ts";
+import {
+  ID_HEADER,
+  Prefix,
+  attemptOf,
+  deadPrefixOf,
+  decodeJob,
+  ownHeader,
+  withOwnHeaders,
+} from "../../../server/coordinators/share/stored_job.ts";
 
 const JOBS_MAX = 1_000;
 

@@ -11,7 +11,13 @@ import type { Outcomes } from "./outcomes.ts";
 import { writeOf } from "./queue_topics.ts";
 import type { QueueCodec } from "./queue_topics.ts";
 import type { Delivery } from "./share_session.ts";
-import { ID_HEADER, attemptOf, ownHeader, sizeOf, withOwnHeaders } from "./stored_job.ts";
+import {
+  ID_HEADER,
+  attemptOf,
+  ownHeader,
+  sizeOf,
+  withOwnHeaders,
+} from "../../../server/coordinators/share/stored_job.ts";
 
 const ERROR_LENGTH_MAX = 8_192;
 /** A job of the largest size still fits with the queue's own headers. */

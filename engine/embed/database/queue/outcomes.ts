@@ -15,7 +15,7 @@ import type { PlannedWrite } from "../backend.ts";
 import type { Submit } from "./add_jobs.ts";
 import { joined, writeOf } from "./queue_topics.ts";
 import type { QueueTopics, StateEntry } from "./queue_topics.ts";
-import { Prefix, padded } from "./stored_job.ts";
+import { Prefix, padded } from "../../../server/coordinators/share/stored_job.ts";
 
 const SETTLED = "settled";
 const SWEEP_KEYS_MAX = 250_000;

@@ -20,7 +20,7 @@ import type { Handler } from "./job_pool.ts";
 import { QUEUES, QueueCodec, QueueTopics, writeOf } from "./queue_topics.ts";
 import { scheduleOf, setRepeating } from "./repeats.ts";
 import { ShareLink } from "./share_link.ts";
-import { Prefix, deadPrefixOf, decodeJob } from "./stored_job.ts";
+import { Prefix, deadPrefixOf, decodeJob } from "../../../server/coordinators/share/stored_job.ts";
 import { Upkeep } from "./upkeep.ts";
 import { workRulesOf } from "./work_options.ts";
 import { WorkerHandle } from "./worker.ts";

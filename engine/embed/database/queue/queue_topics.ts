@@ -9,7 +9,15 @@ import type { AnyCodec } from "../record_format.ts";
 import type { Session } from "../session.ts";
 import { TopicHandle } from "../topic.ts";
 import type { TopicPartitions } from "../topic_partitions.ts";
-import { ID_HEADER, OWN_HEADERS, Prefix, deadPrefixOf, encodeJob, ownHeader, parseTimedKey } from "./stored_job.ts";
+import {
+  ID_HEADER,
+  OWN_HEADERS,
+  Prefix,
+  deadPrefixOf,
+  encodeJob,
+  ownHeader,
+  parseTimedKey,
+} from "../../../server/coordinators/share/stored_job.ts";
 
 export type StateEntry = TopicEntry<Uint8Array>;
 

@@ -4,7 +4,7 @@ import type { PlacedRecord } from "../backend.ts";
 import { joined, writeOf } from "./queue_topics.ts";
 import type { QueueTopics, StateEntry } from "./queue_topics.ts";
 import { planSuccessor } from "./repeats.ts";
-import { Prefix, decodeJob, padded, withOwnHeaders } from "./stored_job.ts";
+import { Prefix, decodeJob, padded, withOwnHeaders } from "../../../server/coordinators/share/stored_job.ts";
 
 const JOBS_MAX = 2_000;
 

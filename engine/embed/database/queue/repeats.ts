@@ -9,8 +9,8 @@ import { encodeText } from "../record_format.ts";
 import { TIME_MS_MAX } from "./add_jobs.ts";
 import { writeOf } from "./queue_topics.ts";
 import type { QueueTopics } from "./queue_topics.ts";
-import { Prefix, decodeJob, encodeJob, timedKey } from "./stored_job.ts";
-import type { Schedule, StoredJob } from "./stored_job.ts";
+import { Prefix, decodeJob, encodeJob, timedKey } from "../../../server/coordinators/share/stored_job.ts";
+import type { Schedule, StoredJob } from "../../../server/coordinators/share/stored_job.ts";
 
 export function scheduleOf(name: string, options: RepeatOptions, nowMs: number): Schedule {
   const { cron = null, every, timezone = null } = options;

@@ -3,6 +3,7 @@ import { ConnectionLost } from "../../../cluster/client/connection_lost.ts";
 import { refuseError } from "../../../cluster/client/coordinators.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
 import type { Offset } from "../../../core/model/offsets.ts";
+import { WORKER_PREFIX } from "../../../core/model/queue_names.ts";
 import { leaderEpochOf, nextOffsetOf } from "../../../core/model/record_batch.ts";
 import type { StoredRecord } from "../../../core/model/records.ts";
 import { describeQueueRequest } from "../../../core/wire/api/1007_describe_queue.ts";
@@ -83,7 +84,7 @@ export class ShareSession {
     this.ended = this.#end.promise;
     this.#shares = shares;
     this.#owner = owner;
-    this.#memberId = shares.link.machine.random.uuid();
+    this.#memberId = WORKER_PREFIX + shares.link.machine.random.uuid();
     this.wake();
   }
 

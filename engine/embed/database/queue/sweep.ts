@@ -5,7 +5,7 @@ import { Outcomes } from "./outcomes.ts";
 import { joined, writeOf } from "./queue_topics.ts";
 import type { QueueTopics } from "./queue_topics.ts";
 import type { ShareLink } from "./share_link.ts";
-import { Prefix, padded, parseTimedKey } from "./stored_job.ts";
+import { Prefix, padded, parseTimedKey } from "../../../server/coordinators/share/stored_job.ts";
 
 const ID_KEPT_MS = 86_400_000;
 const IDS_MAX = 2_000;

@@ -6,8 +6,10 @@ import type { MetadataImage, TopicImage } from "../../../cluster/metadata/image.
 import type { BrokerConfig } from "../../../core/config/broker_config.ts";
 import { DEAD_LETTER_TOPIC_CONFIG } from "../../../core/config/dead_letter_config.ts";
 import type { Offset } from "../../../core/model/offsets.ts";
+import { queueOf, stateTopicOf } from "../../../core/model/queue_names.ts";
 import type { RecordInput, StoredRecord } from "../../../core/model/records.ts";
 import type { OffsetRange } from "./in_flight.ts";
+import { ID_HEADER, attemptOf, deadPrefixOf, encodeJob, ownHeader, withOwnHeaders } from "./stored_job.ts";
 
 /** Records that a group has given up. */
 export interface DeadRange extends OffsetRange {
@@ -39,9 +41,20 @@ export function deadLetterTopicOf(image: MetadataImage, config: BrokerConfig, gr
   return groupConfig(image, config, groupId).text("errors.deadletterqueue.topic.name") || null;
 }
 
+/** The dead letters of a job queue are its dead jobs, whatever the group's configs say. Null for other records. */
+export function deadJobsTopicOf(groupId: string, topic: string): string | null {
+  const queue = groupId === topic ? queueOf(topic) : null;
+  return queue === null ? null : stateTopicOf(queue);
+}
+
 /** Whoever may configure a group chooses the name, so the topic and the broker must both allow the write. */
 export function destinationOf(image: MetadataImage, config: BrokerConfig, source: LetterSource): Destination {
   const { groupId } = source;
+  const ofJobs = deadJobsTopicOf(groupId, source.topic);
+  if (ofJobs !== null) {
+    const topic = image.topic(ofJobs);
+    return topic === undefined ? refused(`${ofJobs} is missing`) : { kind: "topic", topic, copiesRecords: true };
+  }
   const name = deadLetterTopicOf(image, config, groupId);
   if (name === null) return refused("the group no longer has a dead-letter queue");
   if (name === source.topic) return refused(`the group reads ${name}, so its letters would return for ever`);
@@ -76,6 +89,22 @@ export function deadLetter(
     value: utf8.encode(String(value)),
   }));
   return { key: original?.key ?? null, value: original?.value ?? null, headers };
+}
+
+/** As a worker writes it. The key has the record's address, so a letter that is written twice is one dead job. */
+export function deadJob(
+  { partition }: LetterSource,
+  range: DeadRange,
+  record: StoredRecord,
+  atMs: number,
+): RecordInput {
+  const address = `${partition}-${record.offset}`;
+  const id = ownHeader(record, ID_HEADER) ?? address;
+  const error = range.isRejected
+    ? "a share consumer rejected it"
+    : `it was delivered ${range.deliveryCount} times, and no share consumer accepted it`;
+  const value = encodeJob({ ...withOwnHeaders(record, id, attemptOf(record)), atMs, error });
+  return { key: utf8.encode(deadPrefixOf(id) + address), value };
 }
 
 function refused(reason: string): Destination {

@@ -13,7 +13,7 @@ import { Lifetime } from "../../../io/async/lifetime.ts";
 import { nextBackoffMs } from "../../../io/async/wait.ts";
 import { scans } from "../../../io/scans.ts";
 import type { Partition } from "../../../storage/partition/partition.ts";
-import { deadLetter, destinationOf } from "./dead_letter.ts";
+import { deadJob, deadJobsTopicOf, deadLetter, destinationOf } from "./dead_letter.ts";
 import type { DeadRange, LetterSource } from "./dead_letter.ts";
 import { OriginalRecords } from "./original_records.ts";
 import type { ShareCoordinatorOptions } from "./share_coordinator.ts";
@@ -46,13 +46,14 @@ const PROBLEM_AFTER_MS = 30_000;
 /**
  * DeadLetterWriter: writes the dead letters of one share partition, in order and at least once. One batch is in flight.
  * A write that may succeed later is repeated until it does, and its records hold their place in the group's window
- * meanwhile. Letters that the configuration rules out are dropped, as in Kafka.
+ * meanwhile. Letters that the configuration rules out are dropped, as in Kafka. A queue's jobs never are.
  *
  * Owner: a SharePartition. Errors: none.
  */
 export class DeadLetterWriter {
   readonly #options: DeadLetterOptions;
   readonly #source: LetterSource;
+  readonly #isOfQueue: boolean;
   readonly #lifetime: Lifetime;
   readonly #waiting: DeadRange[] = [];
   #failure: { readonly sinceMs: number; readonly reason: string } | null = null;
@@ -61,6 +62,7 @@ export class DeadLetterWriter {
     const { clock, groupId, partition } = options;
     this.#options = options;
     this.#source = { groupId, topic: partition.topic, partition: partition.index };
+    this.#isOfQueue = deadJobsTopicOf(groupId, partition.topic) !== null;
     this.#lifetime = new Lifetime(clock);
   }
 
@@ -75,7 +77,9 @@ export class DeadLetterWriter {
   get problem(): Problem | null {
     const [failure, { groupId, partition, topic }] = [this.#failure, this.#source];
     if (failure === null || this.#options.clock.monotonicMs() - failure.sinceMs < PROBLEM_AFTER_MS) return null;
-    const advice = "repair the queue, or name another in the group's errors.deadletterqueue.topic.name";
+    const advice = this.#isOfQueue
+      ? "repair the job queue's state topic, which db.queue creates and configures"
+      : "repair the queue, or name another in the group's errors.deadletterqueue.topic.name";
     const reason = `the dead letters of group ${groupId} cannot be written (${failure.reason}): ${advice}`;
     return { kind: "dead_letters_wait", reason, topic, partition };
   }
@@ -117,7 +121,10 @@ export class DeadLetterWriter {
 
   /** Resolves to the number of waiting records that are dealt with. Rejects with KafkaError to be called again. */
   async #writeSome(): Promise<number> {
-    const { counts, store } = this.#options;
+    const { counts, partition, store } = this.#options;
+    const { first, last } = this.#waiting[0]!;
+    const deletedCount = Math.min(last + 1, partition.log.logStartOffset) - first;
+    if (this.#isOfQueue && deletedCount > 0) return deletedCount;
     let destination = destinationOf(store.image, store.config, this.#source);
     if (destination.kind === "create") {
       const refusal = await this.#create(destination.name);
@@ -156,7 +163,7 @@ export class DeadLetterWriter {
 
   /** The first waiting records, as many as fit into one batch of the topic. */
   async #nextLetters(topic: TopicImage, copiesRecords: boolean): Promise<RecordInput[]> {
-    const { codecs, partition, store } = this.#options;
+    const { clock, codecs, partition, store } = this.#options;
     const { cleanupPolicy, maxMessageBytes } = store.config.logConfig(ownTopicConfigs(store.image, topic));
     const [room, needsKeys] = [maxMessageBytes - BATCH_HEADER_BYTES, cleanupPolicy.includes("compact")];
     const originals = copiesRecords ? new OriginalRecords(partition, codecs) : null;
@@ -164,9 +171,15 @@ export class DeadLetterWriter {
     let bytes = 0;
     for (const range of this.#waiting) {
       for (let offset = range.first; offset <= range.last; offset++) {
-        let letter = deadLetter(this.#source, range, offset, originals && (await originals.at(offset)));
-        // The headers still say where the record is.
-        if (sizeOfRecord(letter, 0) > room) letter = deadLetter(this.#source, range, offset, null);
+        const original = originals && (await originals.at(offset));
+        let letter: RecordInput;
+        if (!this.#isOfQueue) {
+          letter = deadLetter(this.#source, range, offset, original);
+          // The headers still say where the record is.
+          if (sizeOfRecord(letter, 0) > room) letter = deadLetter(this.#source, range, offset, null);
+        } else if (original !== null) letter = deadJob(this.#source, range, original, clock.wallMs());
+        else if (letters.length > 0) return letters;
+        else throw new KafkaError(ErrorCode.CORRUPT_MESSAGE, `the job at offset ${offset} cannot be read`);
         // The topic rejects a whole batch for one letter without a key.
         if (needsKeys && letters.length > 0 && (letter.key === null) !== (letters[0]!.key === null)) return letters;
         bytes += sizeOfRecord(letter, letters.length);
@@ -179,7 +192,7 @@ export class DeadLetterWriter {
 
   async #append(topic: TopicImage, letters: readonly RecordInput[]): Promise<void> {
     const { clock, store } = this.#options;
-    const index = this.#source.partition % topic.partitions.length;
+    const index = this.#isOfQueue ? 0 : this.#source.partition % topic.partitions.length;
     const { leader } = topic.partitions[index]!;
     const records = plainBatch(letters, clock.wallMs(), scans().crc32c);
     if (store.peers !== null && leader !== store.nodeId && leader >= 0) {
@@ -191,6 +204,7 @@ export class DeadLetterWriter {
   }
 
   #drop(countMax: number, reason: string): number {
+    if (this.#isOfQueue) throw new KafkaError(ErrorCode.INVALID_CONFIG, reason);
     const count = Math.min(countMax, this.pendingCount);
     this.#options.counts.dropped += count;
     this.#log("error", "a share group archived records without writing them to its dead-letter queue", reason);

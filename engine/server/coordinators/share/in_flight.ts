@@ -1,5 +1,6 @@
 import { assert } from "../../../core/base/assert.ts";
 import type { MonotonicMs, Offset } from "../../../core/model/offsets.ts";
+import { WORKER_PREFIX } from "../../../core/model/queue_names.ts";
 
 /** States of a record in a share group, with Kafka's numbers (KIP-932). */
 export const RecordState = {
@@ -70,6 +71,12 @@ export interface InFlightLimits {
   readonly isQueue?: boolean;
 }
 
+/** A queue's own workers count crashes themselves, because a delivery count also rises for other reasons. */
+function limitsFor(memberId: string, limits: InFlightLimits): InFlightLimits {
+  const isWorker = limits.isQueue === true && memberId.startsWith(WORKER_PREFIX);
+  return isWorker ? { ...limits, deliveriesMax: Infinity } : limits;
+}
+
 /**
  * From so many deliveries on records come in ever smaller portions, and for the last time one by one, so
  * that one bad record does not use up the deliveries of those around it.
@@ -112,7 +119,7 @@ const NOBODY = "";
  *  F1  spans are ordered, touch each other and cover exactly [startOffset, endOffset)
  *  F2  the first span is AVAILABLE, ACQUIRED or ARCHIVING: what is done at the front is dropped
  *  F3  an ACQUIRED span has a holder and a time at which its lock runs out; others have neither
- *  F4  deliveryCount of an AVAILABLE span is below the limit
+ *  F4  deliveryCount of an AVAILABLE span is below the limit, except in a job queue
  *
  * Pure: no IO and no clock; `now` is given. Owner: one SharePartition, which stores what changed. Errors:
  * none thrown for what a client says.
@@ -199,7 +206,7 @@ export class InFlight {
   ): AcquiredRange[] {
     const acquired: AcquiredRange[] = [];
     const holder = { memberId, lockedUntil };
-    const limits = this.#windowLimits();
+    const limits = limitsFor(memberId, this.#windowLimits());
     // As in Kafka, the room in the window also limits redeliveries, unless there is none.
     const windowRoom = limits.recordsMax - (this.#endOffset - this.#startOffset);
     const countMax = windowRoom > 0 ? Math.min(recordsMax, windowRoom) : recordsMax;
@@ -309,11 +316,17 @@ export class InFlight {
         this.#settle(span, type, renewedUntil, limits, changed);
       }
     }
+    return { ok: true, changed: this.#tidy(changed) };
+  }
+
+  /** After records are done. Returns what is to be stored. */
+  #tidy(changed: ChangedSpan[]): ChangedSpan[] {
+    const isQueue = this.#limits().isQueue === true;
     this.#dropDone();
-    if (limits.isQueue === true) this.#spans.forEach(makeDoneAlike);
+    if (isQueue) this.#spans.forEach(makeDoneAlike);
     this.#merge();
     this.#check();
-    return { ok: true, changed: limits.isQueue === true ? this.#withDoneNeighbours(changed) : changed };
+    return isQueue ? this.#withDoneNeighbours(changed) : changed;
   }
 
   /** Archived markers are not stored by themselves, and would divide the stored spans without end. */
@@ -344,10 +357,7 @@ export class InFlight {
         changed.push(storedSpan(span));
       }
     }
-    this.#dropDone();
-    this.#merge();
-    this.#check();
-    return changed;
+    return this.#tidy(changed);
   }
 
   /** The log begins later now: records below `offset` are gone. True: the start moved. */
@@ -560,8 +570,8 @@ function makeDoneAlike(span: Span): void {
   span.deliveryCount = DELIVERY_COUNT_MAX;
 }
 
-function afterRelease({ deliveryCount }: Span, limits: InFlightLimits): RecordState {
-  return deliveryCount >= limits.deliveriesMax ? givenUp(limits) : RecordState.AVAILABLE;
+function afterRelease({ deliveryCount, memberId }: Span, limits: InFlightLimits): RecordState {
+  return deliveryCount >= limitsFor(memberId, limits).deliveriesMax ? givenUp(limits) : RecordState.AVAILABLE;
 }
 
 function givenUp({ hasDeadLetters }: InFlightLimits): RecordState {

@@ -25,10 +25,12 @@ export async function queueProgress(shares: Shares, partition: Partition): Promi
   const { logStartOffset } = partition.log;
   const { lastStableOffset } = partition;
   const free = inFlight.rangesIn(RecordState.AVAILABLE).map(({ first, last }) => ({ from: first, to: last + 1 }));
+  // A job that is on its way to the dead ones must be counted somewhere.
+  const held = [...inFlight.rangesIn(RecordState.ACQUIRED), ...inFlight.rangesIn(RecordState.ARCHIVING)];
   return {
     logStartOffset,
     startOffset: Math.max(logStartOffset, Math.min(inFlight.startOffset, lastStableOffset)),
-    acquiredCount: inFlight.rangesIn(RecordState.ACQUIRED).reduce((sum, { first, last }) => sum + last - first + 1, 0),
+    acquiredCount: held.reduce((sum, { first, last }) => sum + last - first + 1, 0),
     available: [...free, { from: inFlight.endOffset, to: lastStableOffset }]
       .map(({ from, to }) => ({ from: Math.max(from, logStartOffset), to: Math.min(to, lastStableOffset) }))
       .filter(({ from, to }) => from < to),

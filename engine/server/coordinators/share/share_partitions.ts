@@ -4,7 +4,7 @@ import { groupConfig } from "../../../cluster/metadata/configs/group_configs.ts"
 import { resetDurationMs } from "../../../core/config/group_config.ts";
 import { queueOf } from "../../../core/model/queue_names.ts";
 import type { Partition } from "../../../storage/partition/partition.ts";
-import { deadLetterTopicOf } from "./dead_letter.ts";
+import { deadJobsTopicOf, deadLetterTopicOf } from "./dead_letter.ts";
 import { DeadLetterWriter } from "./dead_letter_writer.ts";
 import type { DeadLetterCounts } from "./dead_letter_writer.ts";
 import { rewindToLog } from "./queue_state.ts";
@@ -79,7 +79,7 @@ export class SharePartitions {
       partition,
       clock,
       persister: queueOf(key.groupId) === null ? states : queuePersister(states, partition),
-      rules: this.#rulesFor(key.groupId),
+      rules: this.#rulesFor(key.groupId, partition.topic),
       newDeadLetterWriter: (onDone) => {
         const [counts, busy] = [this.deadLetterCounts, this.#busyWriters];
         return new DeadLetterWriter({ ...this.#options, groupId: key.groupId, partition, counts, busy, onDone });
@@ -113,26 +113,27 @@ export class SharePartitions {
   }
 
   /** Each fetch asks several times for each of its partitions: they are found out once for each change. */
-  #rulesFor(groupId: string): () => ShareRules {
+  #rulesFor(groupId: string, topic: string): () => ShareRules {
     const { store } = this.#options;
     let { config, image } = store;
-    let rules = this.#rulesOf(groupId);
+    let rules = this.#rulesOf(groupId, topic);
     return () => {
       if (store.image === image && store.config === config) return rules;
       ({ config, image } = store);
-      rules = this.#rulesOf(groupId);
+      rules = this.#rulesOf(groupId, topic);
       return rules;
     };
   }
 
-  #rulesOf(groupId: string): ShareRules {
+  #rulesOf(groupId: string, topic: string): ShareRules {
     const { store } = this.#options;
     const config = groupConfig(store.image, store.config, groupId);
     const isCommitted = config.text("share.isolation.level") === "read_committed";
     return {
       recordsMax: config.number("share.partition.max.record.locks"),
       deliveriesMax: config.number("share.delivery.count.limit"),
-      hasDeadLetters: deadLetterTopicOf(store.image, store.config, groupId) !== null,
+      hasDeadLetters:
+        (deadJobsTopicOf(groupId, topic) ?? deadLetterTopicOf(store.image, store.config, groupId)) !== null,
       isQueue: queueOf(groupId) !== null,
       lockMs: config.number("share.record.lock.duration.ms"),
       mayRenew: config.flag("share.renew.acknowledge.enable"),

@@ -243,7 +243,7 @@ test.each([true, false])("a fetch ends with the batch that fills the window (rec
 });
 
 describe("the window of a job queue", () => {
-  const ofQueue = () => new InFlight(at(0), [], () => ({ recordsMax: 20, deliveriesMax: 2 ** 31 - 1, isQueue: true }));
+  const ofQueue = () => new InFlight(at(0), [], () => ({ recordsMax: 20, deliveriesMax: 5, isQueue: true }));
 
   test("grows past a record that is held, while its spans and the stored ones stay few", () => {
     const window = ofQueue();
@@ -266,11 +266,11 @@ describe("the window of a job queue", () => {
     expect(window.acquire("a", [range(0, 1)], 2, true, ms(9)).map(({ deliveryCount }) => deliveryCount)).toEqual([2, 1]);
   });
 
-  test("never gives up a record, and its delivery count stays within 16 bits", () => {
+  test("never gives up a record of a worker, and its delivery count stays within 16 bits", () => {
     const window = ofQueue();
     for (let delivery = 0; delivery < 33_000; delivery++) {
-      window.acquire("a", [range(0, 0)], 1, true, ms(9));
-      window.release("a");
+      window.acquire("millrace.a", [range(0, 0)], 1, true, ms(9));
+      window.release("millrace.a");
     }
     expect(window.stored()).toEqual([{ ...range(0, 0), state: RecordState.AVAILABLE, deliveryCount: 32_767 }]);
   });
