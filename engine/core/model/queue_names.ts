@@ -5,10 +5,6 @@ const STATE_PREFIX = "millrace-queue-state.";
 /** Only its workers delete a job. */
 export const KEEP_JOBS = { "cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1" } as const;
 
-/** The keys of the state topic that are delayed jobs, and dead ones. */
-export const DUE_PREFIX = "due/";
-export const DEAD_PREFIX = "dead/";
-
 /** The share sessions of `queue.work` have member IDs with this prefix. Those of Kafka's clients have no dot. */
 export const WORKER_PREFIX = "millrace.";
 

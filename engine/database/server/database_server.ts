@@ -55,8 +55,8 @@ export class DatabaseServer implements Service {
     }
   };
 
-  readonly countKeys: Service["countKeys"] = async (partition, prefixes) =>
-    countKeys(await this.#served, partition, prefixes);
+  readonly countKeys: Service["countKeys"] = async (partition, prefix) =>
+    countKeys(await this.#served, partition, prefix);
 
   stop(): void {
     this.#lifetime.stop();

@@ -17,8 +17,8 @@ export interface DatabaseService<Call> {
   readonly lookUp: Handler<typeof keyLookupRequest, typeof keyLookupResponse, Call>;
   readonly write: Handler<typeof databaseWriteRequest, typeof databaseWriteResponse, Call>;
   readonly maintain: Handler<typeof maintainPartitionRequest, typeof maintainPartitionResponse, Call>;
-  /** For the metrics: how many keys begin with each ASCII prefix. It takes turns, and rejects with KafkaError. */
-  countKeys(partition: Partition, prefixes: readonly string[]): Promise<number[]>;
+  /** For job queues: how many keys begin with an ASCII prefix. It takes turns, and rejects with KafkaError. */
+  countKeys(partition: Partition, prefix: string): Promise<number>;
   /** Ends the waits of requests. */
   stop(): void;
   /** After the last response. */

@@ -1,14 +1,13 @@
 import { KafkaError } from "../../core/model/errors.ts";
-import { DEAD_PREFIX, DUE_PREFIX, jobsTopicOf, stateTopicOf } from "../../core/model/queue_names.ts";
+import { jobsTopicOf, stateTopicOf } from "../../core/model/queue_names.ts";
 import { Turn } from "../../io/async/turn.ts";
 import { within } from "../../io/async/wait.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
-import { queueProgress } from "../coordinators/share/queue_progress.ts";
-import { isRefusal } from "../coordinators/share/share_coordinator.ts";
 import type { Broker } from "../kafka/broker.ts";
+import { JobCounter } from "../kafka/job_counter.ts";
+import type { Counted, JobCount } from "../kafka/job_counter.ts";
 import type { Allowance } from "./allowance.ts";
 import type { Exposition, Labels } from "./exposition.ts";
-import { RecordTally } from "./record_tally.ts";
 
 /** Small queues are counted within this, so that a scrape has their present figures. */
 const SCRAPE_WAIT_MS = 50;
@@ -30,12 +29,9 @@ interface Count {
   readonly partition: Partition;
   readonly leaderEpoch: number;
   readonly labels: Labels;
-  /** Null for the state topic. */
-  readonly records: RecordTally | null;
+  readonly isOfState: boolean;
   /** Empty while they are not known. */
   figures: Figures;
-  /** The last stable offset before the figures were counted. */
-  countedAt: number;
   restsUntilMs: number;
 }
 
@@ -63,7 +59,7 @@ export class QueueMetrics {
   }
 
   #countsOf(queue: string): Count[] {
-    const { codecs, store } = this.#broker;
+    const { store } = this.#broker;
     const [jobs, state] = [store.image.topic(jobsTopicOf(queue)), store.image.topic(stateTopicOf(queue))];
     if (jobs === undefined || state === undefined) return [];
     const led = (topic: string, index: number): Count[] => {
@@ -71,10 +67,9 @@ export class QueueMetrics {
       if (partition?.isLed !== true || partition.leadership?.hasReachedEpoch === false) return [];
       const { leaderEpoch } = partition;
       if (this.#counts.get(partition)?.leaderEpoch !== leaderEpoch) {
-        const records = topic === jobs.name ? new RecordTally(partition, codecs) : null;
-        const labels: Labels = records === null ? { queue } : { queue, partition: index };
-        const unknown = { figures: {}, countedAt: -1, restsUntilMs: 0 };
-        this.#counts.set(partition, { partition, leaderEpoch, labels, records, ...unknown });
+        const isOfState = topic === state.name;
+        const labels: Labels = isOfState ? { queue } : { queue, partition: index };
+        this.#counts.set(partition, { partition, leaderEpoch, labels, isOfState, figures: {}, restsUntilMs: 0 });
       }
       return [this.#counts.get(partition)!];
     };
@@ -83,13 +78,11 @@ export class QueueMetrics {
 
   readonly #renew = async (count: Count): Promise<void> => {
     const { clock, isStopping, logger } = this.#broker;
-    const { lastStableOffset, isLed, topic } = count.partition;
+    const { isLed, topic } = count.partition;
     const startMs = clock.monotonicMs();
     if (isStopping || !isLed || startMs < count.restsUntilMs) return;
-    if (count.records === null && count.countedAt === lastStableOffset) return;
     try {
       count.figures = await this.#figuresOf(count);
-      count.countedAt = lastStableOffset;
     } catch (error) {
       count.figures = {};
       // A KafkaError is a change of leader, a deletion or a shutdown.
@@ -100,15 +93,10 @@ export class QueueMetrics {
     count.restsUntilMs = endMs + Math.min(REST_FACTOR * (endMs - startMs), REST_MS_MAX);
   };
 
-  async #figuresOf({ partition, records }: Count): Promise<Figures> {
-    const broker = this.#broker;
-    if (records === null) {
-      const [delayed, dead] = await broker.database.countKeys(partition, [DUE_PREFIX, DEAD_PREFIX]);
-      return { delayed: delayed!, dead: dead! };
-    }
-    const progress = await queueProgress(broker.shares, partition);
-    if (isRefusal(progress)) return {};
-    const waiting = await records.count(progress.available, new Turn(broker.clock));
-    return { waiting, running: progress.acquiredCount };
+  async #figuresOf({ isOfState, partition }: Count): Promise<Figures> {
+    const count = (counted: Counted): Promise<JobCount> => JobCounter.of(partition, counted).count(this.#broker);
+    if (isOfState) return { delayed: (await count("delayed")).count, dead: (await count("dead")).count };
+    const { count: waiting, runningCount: running } = await count("waiting");
+    return { waiting, running };
   }
 }

@@ -1,9 +1,10 @@
 /**
- * DescribeQueue (1007): how far a job queue's share group has come in one partition. Kafka has no such API.
+ * DescribeQueue (1007): how far a job queue's share group has come in one partition, or how many jobs a partition has.
+ * Kafka has no such API.
  *
  * Version 0, flexible.
  */
-import { array, int16, int32, int64, message, string, uuid } from "../schema.ts";
+import { int16, int32, int64, message, string, uuid } from "../schema.ts";
 
 export const describeQueueRequest = message({
   name: "DescribeQueueRequest",
@@ -12,7 +13,16 @@ export const describeQueueRequest = message({
   versions: "0",
   flexible: "0+",
   listeners: ["broker"],
-  fields: () => ({ topicId: uuid(), partition: int32() }),
+  fields: () => ({
+    topicId: uuid(),
+    partition: int32(),
+    /** "waiting" for the jobs topic, "delayed" or "dead" for the state topic. Empty asks for the offsets instead. */
+    count: string({ default: "" }),
+    /** The request is refused unless the response can include the records below it. */
+    endOffset: int64({ default: 0 }),
+    /** Of the previous response. 0 starts a count. */
+    ticket: int64({ default: 0 }),
+  }),
 });
 
 export const describeQueueResponse = message({
@@ -25,11 +35,13 @@ export const describeQueueResponse = message({
     throttleTimeMs: int32(),
     errorCode: int16(),
     errorMessage: string({ default: "" }),
-    logStartOffset: int64(),
+    logStartOffset: int64({ default: -1 }),
     /** Every job below it is finished. */
-    startOffset: int64(),
-    acquiredCount: int32(),
-    /** Offsets in [from, to) that no member holds or has finished. They include transaction markers. */
-    available: array({ from: int64(), to: int64() }),
+    startOffset: int64({ default: -1 }),
+    /** Unless it is 0, the count is still running: ask again with it. */
+    ticket: int64({ default: 0 }),
+    count: int64({ default: 0 }),
+    /** With a count of waiting jobs. */
+    runningCount: int32({ default: 0 }),
   }),
 });

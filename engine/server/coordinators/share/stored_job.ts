@@ -1,5 +1,4 @@
 /** How jobs are stored: as records of the jobs topic, and as values of the state topic. No I/O. */
-import { DEAD_PREFIX, DUE_PREFIX } from "../../../core/model/queue_names.ts";
 import type { RecordHeader, RecordInput } from "../../../core/model/records.ts";
 import { decodeExactly, encode } from "../../../core/wire/codec.ts";
 import {
@@ -24,9 +23,9 @@ export const ATTEMPT_HEADER = `${OWN_HEADERS}attempt`;
 /** The keys of the state topic begin with one of these. */
 export const Prefix = {
   /** + time + "/" + a unique name: a StoredJob that waits for that time. */
-  DUE: DUE_PREFIX,
+  DUE: "due/",
   /** + the ID, percent-encoded + "/" + a unique name: a StoredJob with an error. */
-  DEAD: DEAD_PREFIX,
+  DEAD: "dead/",
   /** + the ID: it has been added. */
   ID: "id/",
   /** + time + "/" + the ID: when the job with that ID was due. */

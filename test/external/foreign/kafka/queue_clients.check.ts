@@ -64,6 +64,23 @@ for (const { command, name, whyNot } of CLIENTS) {
       await untilCounts(queue, { delayed: 1 });
     });
 
+    test("a job that a share consumer rejects is dead, and can be retried", async () => {
+      await using db = await connect(`kafka://${server.address}`);
+      const queue = await db.queue<number>(`rejected-by-${name}`);
+      await mustRun([...command, server.address, queue.topic, "add", "1"]);
+      await queue.add(2, { id: "a" });
+      await mustRun([...command, server.address, queue.topic, "reject", "2"]);
+      await untilCounts(queue, { dead: 2 });
+      const error = "a share consumer rejected it";
+      expect(await Array.fromAsync(queue.dead())).toMatchObject([
+        { id: "0-0", value: 1, headers: { trace: "t" }, error },
+        { id: "a", value: 2, error },
+      ]);
+      await queue.retryDead({ all: true });
+      await mustRun([...command, server.address, queue.topic, "take", "2"]);
+      await untilCounts(queue);
+    });
+
     test("a producer adds jobs, which a worker runs and retries", async () => {
       await using db = await connect(`kafka://${server.address}`);
       const queue = await db.queue(`from-${name}`);

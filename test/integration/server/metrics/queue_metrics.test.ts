@@ -8,7 +8,7 @@ import type { Connection } from "../../../../engine/embed/index.ts";
 import { ENDLESS_TURN } from "../../../../engine/io/async/turn.ts";
 import { BrokerMetrics } from "../../../../engine/server/metrics/broker_metrics.ts";
 import { Exposition } from "../../../../engine/server/metrics/exposition.ts";
-import { RecordTally } from "../../../../engine/server/metrics/record_tally.ts";
+import { RecordTally } from "../../../../engine/server/coordinators/share/record_tally.ts";
 import { codecs, startTestBroker } from "../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../support/broker/harness.ts";
 import { range, untilAborted } from "../../../support/connection/queue_contract.ts";
@@ -108,18 +108,20 @@ test(
   async () => {
     const queue = await db.queue<number>("q");
     const { database } = running.broker;
-    let pending = Promise.withResolvers<number[]>();
-    const countKeys = spyOn(database, "countKeys").mockImplementation(() => pending.promise);
+    let pending = Promise.withResolvers<number>();
+    const countKeys = spyOn(database, "countKeys").mockImplementation(async (_, prefix) =>
+      prefix === "due/" ? pending.promise : 8,
+    );
     const untilCalls = (count: number) =>
       until("a count has begun", async () => (await scrape(), countKeys.mock.calls.length === count));
     await untilCalls(1);
     expect(Object.keys(await scrape()).join()).not.toMatch(/delayed|dead/);
-    pending.resolve([7, 8]);
+    pending.resolve(7);
     await untilSeries(seriesFor({ delayed: 7, dead: 8 }));
 
     pending = Promise.withResolvers();
     await queue.add(1, LATER);
-    await untilCalls(2);
+    await untilCalls(3);
     expect(await scrape()).toEqual(seriesFor({ delayed: 7, dead: 8 }));
     pending.reject(new KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, "the disk failed"));
     await until("the figures are gone", async () => !/delayed|dead/.test(Object.keys(await scrape()).join()));

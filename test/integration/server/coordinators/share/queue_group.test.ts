@@ -1,8 +1,9 @@
 /** A job queue's share group, as operators and Kafka's share consumers use it. */
 import { afterEach, beforeEach, describe, expect, setDefaultTimeout, test } from "bun:test";
-import type { Client } from "../../../../../engine/cluster/client/client.ts";
+import { Client } from "../../../../../engine/cluster/client/client.ts";
 import { Codec } from "../../../../../engine/core/model/compression.ts";
 import { ErrorCode } from "../../../../../engine/core/model/error_code.ts";
+import { metadataRequest, metadataResponse } from "../../../../../engine/core/wire/api/03_metadata.ts";
 import * as alter from "../../../../../engine/core/wire/api/91_alter_share_group_offsets.ts";
 import * as remove from "../../../../../engine/core/wire/api/92_delete_share_group_offsets.ts";
 import { connect } from "../../../../../engine/embed/index.ts";
@@ -11,6 +12,7 @@ import { Acknowledgement } from "../../../../../engine/server/coordinators/share
 import { batchOf, startTestBroker, until } from "../../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../../support/broker/harness.ts";
 import { millrace } from "../../../../support/cli/harness.ts";
+import { nodes } from "../../../../support/connection/places.ts";
 import { range, untilAborted, untilCounts } from "../../../../support/connection/queue_contract.ts";
 import { deleteGroup, findGroup } from "../../../../support/group/wire_groups.ts";
 import { ACCEPT, REJECT, RELEASE, ShareMemberClient } from "../../../../support/share/wire_shares.ts";
@@ -147,6 +149,37 @@ describe("a job that a share consumer rejects", () => {
     await queue.work(() => {});
     await untilCounts(queue, { dead: 1 });
     expect(await Array.fromAsync(queue.dead())).toMatchObject([{ value: 7, headers: { trace: "t".repeat(200) } }]);
+  });
+
+  test("is dead also if another broker leads the state topic", async () => {
+    await using place = await nodes(3, properties);
+    await using remote = await connect(place.target);
+    const spread = await remote.queue<number>("q", { partitions: 3 });
+    // A worker's membership initializes the group's state.
+    const worker = await spread.work(() => {});
+    for (const value of range(3)) await spread.add(value);
+    await untilCounts(spread);
+    await worker.close();
+    for (const value of range(3)) await spread.add(value);
+    const members = await Array.fromAsync(place.kit.bootstrapServers.split(","), async (address) => {
+      const [host, port] = address.split(":") as [string, string];
+      clients.push(await Client.connect({ host, port: Number(port), clientId: "test" }));
+      return new ShareMemberClient(clients.at(-1)!, NAME, "m");
+    });
+    const { topics } = await clients[0]!.call(
+      { request: metadataRequest, response: metadataResponse },
+      { topics: [{ name: NAME }] },
+    );
+    const { topicId } = topics[0]!;
+    await until(async () => {
+      for (const member of members) {
+        for (const { offsets, partition } of await member.fetch(topicId, { 0: [], 1: [], 2: [] })) {
+          for (const offset of offsets) await member.acknowledge(topicId, { [partition]: [[offset, offset, REJECT]] });
+        }
+      }
+      return (await spread.counts()).dead === 3;
+    }, "all jobs are dead");
+    await untilCounts(spread, { dead: 3 });
   });
 
   test("holds up no other if its record is deleted before it is dead", async () => {

@@ -1,9 +1,9 @@
-import type { Codecs } from "../../core/model/compression.ts";
-import type { Offset } from "../../core/model/offsets.ts";
-import { baseOffsetOf, nextOffsetOf } from "../../core/model/record_batch.ts";
-import type { Turn } from "../../io/async/turn.ts";
-import { LogCursor } from "../../storage/read/log_cursor.ts";
-import type { LogSource } from "../../storage/read/log_source.ts";
+import type { Codecs } from "../../../core/model/compression.ts";
+import type { Offset } from "../../../core/model/offsets.ts";
+import { baseOffsetOf, nextOffsetOf } from "../../../core/model/record_batch.ts";
+import type { Turn } from "../../../io/async/turn.ts";
+import { LogCursor } from "../../../storage/read/log_cursor.ts";
+import type { LogSource } from "../../../storage/read/log_source.ts";
 
 /** The offsets in [from, to). */
 interface Range {
