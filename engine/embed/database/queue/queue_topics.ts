@@ -9,8 +9,16 @@ import type { AnyCodec } from "../record_format.ts";
 import type { Session } from "../session.ts";
 import { TopicHandle } from "../topic.ts";
 import type { TopicPartitions } from "../topic_partitions.ts";
+import {
+  ID_HEADER,
+  OWN_HEADERS,
+  Prefix,
+  deadPrefixOf,
+  encodeJob,
+  ownHeader,
+  parseTimedKey,
+} from "../../../server/coordinators/share/stored_job.ts";
 import { QueueClock } from "./queue_clock.ts";
-import { ID_HEADER, OWN_HEADERS, Prefix, deadPrefixOf, encodeJob, ownHeader, parseTimedKey } from "./stored_job.ts";
 
 export type StateEntry = TopicEntry<Uint8Array>;
 
