@@ -12,15 +12,23 @@ import type {
 } from "./api.ts";
 import type { Condition, KeyDeletion, PlacedRecord, PlannedWrite, Save } from "./backend.ts";
 import { StoredPosition } from "./position.ts";
-import { JOB_OPTIONS, planJob, writeWithJobs } from "./queue/add_jobs.ts";
-import type { PlannedJob } from "./queue/add_jobs.ts";
-import { queueBehind } from "./queue/queue_topics.ts";
+import type { PlannedJob, writeWithJobs } from "./queue/add_jobs.ts";
 import { SIGNAL_OPTION } from "./session.ts";
 import type { Session } from "./session.ts";
 import { TopicHandle } from "./topic.ts";
 import type { TopicPartitions } from "./topic_partitions.ts";
 
 type Commit = (write: PlannedWrite, options: SignalOption) => Promise<RecordAddress[]>;
+
+/** What an atomic write needs of a queue. A program without one does not load that code. */
+export interface JobSink {
+  readonly jobs: TopicPartitions;
+  readonly write: typeof writeWithJobs;
+  plan(value: unknown, options: JobOptions): PlannedJob;
+}
+
+/** By Queue object. */
+export const JOB_SINKS = new WeakMap<object, JobSink>();
 
 export class AtomicBuilder implements AtomicWrite {
   readonly #session: Session;
@@ -30,6 +38,8 @@ export class AtomicBuilder implements AtomicWrite {
   readonly #deletions: KeyDeletion[] = [];
   readonly #conditions: Condition[] = [];
   readonly #saves: Save[] = [];
+  /** Any of them writes the jobs of all. */
+  #sink: JobSink | null = null;
   /** Why this builder cannot be used any more. */
   #spent: string | null = null;
 
@@ -66,10 +76,11 @@ export class AtomicBuilder implements AtomicWrite {
 
   add(handle: unknown, value: unknown, options: JobOptions = {}): this {
     return this.#add(() => {
-      const queue = queueBehind(handle);
-      this.#requireOwn(queue.topics.jobs);
-      requireKnown(options, JOB_OPTIONS);
-      this.#jobs.push(planJob(queue, value, options));
+      const sink = JOB_SINKS.get(handle as object);
+      if (sink === undefined) throw new UsageError("add: give a queue from `await db.queue(name)` first");
+      this.#requireOwn(sink.jobs);
+      this.#jobs.push(sink.plan(value, options));
+      this.#sink = sink;
     });
   }
 
@@ -86,10 +97,10 @@ export class AtomicBuilder implements AtomicWrite {
         saves: this.#saves,
         deletions: this.#deletions,
       };
-      if (this.#jobs.length === 0) return this.#commit(write, options);
-      return writeWithJobs(write, this.#jobs, (whole) => this.#commit(whole, options)).then(
-        ({ addresses }) => addresses,
-      );
+      if (this.#sink === null) return this.#commit(write, options);
+      return this.#sink
+        .write(write, this.#jobs, (whole) => this.#commit(whole, options))
+        .then(({ addresses }) => addresses);
     });
   }
 

@@ -12,6 +12,7 @@ import {
   OWN_HEADERS,
   Prefix,
   encodeJob,
+  idOfAddress,
   sizeOf,
   timedKey,
   withOwnHeaders,
@@ -115,10 +116,6 @@ export async function writeWithJobs(base: PlannedWrite, all: readonly PlannedJob
       jobs = jobs.filter((job) => !known.has(job));
     }
   }
-}
-
-export function idOfAddress({ offset, partition }: Pick<RecordAddress, "offset" | "partition">): string {
-  return `${partition}-${offset}`;
 }
 
 function withoutRepeats(jobs: readonly PlannedJob[]): readonly PlannedJob[] {

@@ -5,7 +5,7 @@ import { util } from "../../../io/late_packages.ts";
 import type { Job, RecordAddress } from "../api.ts";
 import { AtomicBuilder } from "../atomic_write.ts";
 import type { PlannedWrite } from "../backend.ts";
-import { JOB_BYTES_MAX, TIME_MS_MAX, delayed, idOfAddress } from "./add_jobs.ts";
+import { JOB_BYTES_MAX, TIME_MS_MAX, delayed } from "./add_jobs.ts";
 import { Outcome } from "./outcomes.ts";
 import type { Outcomes } from "./outcomes.ts";
 import { writeOf } from "./queue_topics.ts";
@@ -14,6 +14,7 @@ import type { Delivery } from "./share_session.ts";
 import {
   ID_HEADER,
   attemptOf,
+  idOfAddress,
   ownHeader,
   sizeOf,
   withOwnHeaders,

@@ -6,21 +6,22 @@ import { untilAborted } from "../../../io/async/wait.ts";
 import { keepingAlive } from "../../../io/keep_alive.ts";
 import type * as Api from "../api.ts";
 import { requireCount } from "../arguments.ts";
+import { JOB_SINKS } from "../atomic_write.ts";
 import type { PlannedWrite } from "../backend.ts";
 import { codecOf } from "../record_format.ts";
 import type { AnyCodec } from "../record_format.ts";
 import { SIGNAL_OPTION, liveSignal } from "../session.ts";
 import type { Session } from "../session.ts";
 import { openPartitions } from "../topic_partitions.ts";
-import { JOB_OPTIONS, encodeNewJob, idOfAddress, planJob, requireId, writeWithJobs } from "./add_jobs.ts";
+import { JOB_OPTIONS, encodeNewJob, planJob, requireId, writeWithJobs } from "./add_jobs.ts";
 import type { PlannedJob } from "./add_jobs.ts";
 import { countJobs } from "./counts.ts";
 import { deadJobOf, removeDead } from "./dead_jobs.ts";
 import type { Handler } from "./job_pool.ts";
-import { QUEUES, QueueCodec, QueueTopics, writeOf } from "./queue_topics.ts";
+import { QueueCodec, QueueTopics, writeOf } from "./queue_topics.ts";
 import { scheduleOf, setRepeating } from "./repeats.ts";
 import { ShareLink } from "./share_link.ts";
-import { Prefix, deadPrefixOf, decodeJob } from "../../../server/coordinators/share/stored_job.ts";
+import { Prefix, deadPrefixOf, decodeJob, idOfAddress } from "../../../server/coordinators/share/stored_job.ts";
 import { Upkeep } from "./upkeep.ts";
 import { workRulesOf } from "./work_options.ts";
 import { WorkerHandle } from "./worker.ts";
@@ -108,7 +109,11 @@ export class QueueHandle implements Api.Queue<unknown> {
     this.#open = open;
     this.#topics = open.topics;
     this.#queue = new QueueCodec(open.topics, codec);
-    QUEUES.set(this, this.#queue);
+    const plan = (value: unknown, options: Api.JobOptions): PlannedJob => {
+      requireKnown(options, JOB_OPTIONS);
+      return planJob(this.#queue, value, options);
+    };
+    JOB_SINKS.set(this, { jobs: open.topics.jobs, plan, write: writeWithJobs });
   }
 
   add(value: unknown, options: Api.JobOptions & Api.SignalOption = NO_OPTIONS): Promise<string> {

@@ -1,4 +1,3 @@
-import { UsageError } from "../../../core/model/errors.ts";
 import type { RecordInput } from "../../../core/model/records.ts";
 import { SearchKey } from "../../../database/keys/index_part.ts";
 import { utf8Of } from "../../../io/text_bytes.ts";
@@ -9,15 +8,7 @@ import type { AnyCodec } from "../record_format.ts";
 import type { Session } from "../session.ts";
 import { TopicHandle } from "../topic.ts";
 import type { TopicPartitions } from "../topic_partitions.ts";
-import {
-  ID_HEADER,
-  OWN_HEADERS,
-  Prefix,
-  deadPrefixOf,
-  encodeJob,
-  ownHeader,
-  parseTimedKey,
-} from "../../../server/coordinators/share/stored_job.ts";
+import { OWN_HEADERS, Prefix, deadRecord, parseTimedKey } from "../../../server/coordinators/share/stored_job.ts";
 import { QueueClock } from "./queue_clock.ts";
 
 export type StateEntry = TopicEntry<Uint8Array>;
@@ -86,10 +77,8 @@ export class QueueTopics {
     return { target: this.jobs.nextWithoutKey(undefined), input: { key, value, headers } };
   }
 
-  /** A dead job. It must have its own headers, and `name` tells it from others with its ID. */
   bury(job: RecordInput, name: string, error: string): PlacedRecord {
-    const atMs = this.clock.latestMs;
-    return this.put(deadPrefixOf(ownHeader(job, ID_HEADER)!) + name, encodeJob({ ...job, atMs, error }));
+    return { target: this.#state.at(0), input: deadRecord(job, name, error, this.clock.latestMs) };
   }
 
   put(key: string, value: Uint8Array | null): PlacedRecord {
@@ -162,13 +151,4 @@ export class QueueCodec {
     >[2];
     return decodeRecord(this.topics.jobs.name, partition, record, this.codec);
   }
-}
-
-/** Atomic writes find a queue's topics here, without loading the workers' code. */
-export const QUEUES = new WeakMap<object, QueueCodec>();
-
-export function queueBehind(handle: unknown): QueueCodec {
-  const queue = QUEUES.get(handle as object);
-  if (queue === undefined) throw new UsageError("add: give a queue from `await db.queue(name)` first");
-  return queue;
 }

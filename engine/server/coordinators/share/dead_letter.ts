@@ -9,7 +9,7 @@ import type { Offset } from "../../../core/model/offsets.ts";
 import { queueOf, stateTopicOf } from "../../../core/model/queue_names.ts";
 import type { RecordInput, StoredRecord } from "../../../core/model/records.ts";
 import type { OffsetRange } from "./in_flight.ts";
-import { ID_HEADER, attemptOf, deadPrefixOf, encodeJob, ownHeader, withOwnHeaders } from "./stored_job.ts";
+import { ID_HEADER, attemptOf, deadRecord, idOfAddress, ownHeader, withOwnHeaders } from "./stored_job.ts";
 
 /** Records that a group has given up. */
 export interface DeadRange extends OffsetRange {
@@ -98,13 +98,12 @@ export function deadJob(
   record: StoredRecord,
   atMs: number,
 ): RecordInput {
-  const address = `${partition}-${record.offset}`;
+  const address = idOfAddress({ partition, offset: record.offset });
   const id = ownHeader(record, ID_HEADER) ?? address;
   const error = range.isRejected
     ? "a share consumer rejected it"
     : `it was delivered ${range.deliveryCount} times, and no share consumer accepted it`;
-  const value = encodeJob({ ...withOwnHeaders(record, id, attemptOf(record)), atMs, error });
-  return { key: utf8.encode(deadPrefixOf(id) + address), value };
+  return deadRecord(withOwnHeaders(record, id, attemptOf(record)), address, error, atMs);
 }
 
 function refused(reason: string): Destination {

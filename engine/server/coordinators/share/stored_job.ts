@@ -105,6 +105,16 @@ export function deadPrefixOf(id: string): string {
   return `${Prefix.DEAD}${encodeURIComponent(id)}/`;
 }
 
+/** The ID of a job that has none in its headers. */
+export function idOfAddress({ offset, partition }: { readonly offset: number; readonly partition: number }): string {
+  return `${partition}-${offset}`;
+}
+
+/** For the state topic. The job must have its own headers, and `name` tells it from others with its ID. */
+export function deadRecord(job: RecordInput, name: string, error: string, atMs: number): RecordInput {
+  return { key: utf8Of(deadPrefixOf(ownHeader(job, ID_HEADER)!) + name), value: encodeJob({ ...job, atMs, error }) };
+}
+
 /** It has no timestamp, so it gets that of its append. */
 export function withOwnHeaders({ headers = [], key = null, value }: RecordInput, id: string, attempt = 1): RecordInput {
   const own: RecordHeader[] = [{ key: ID_HEADER, value: utf8Of(id) }];

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { connect, openDatabase, restoreDatabase, startBroker } from "../../../../engine/embed/index.ts";
 import type { Connection, Job } from "../../../../engine/embed/index.ts";
 import { testBroker, testDatabase } from "../../../../engine/embed/testing/index.ts";
-import { queueBehind } from "../../../../engine/embed/database/queue/queue_topics.ts";
+import { JOB_SINKS } from "../../../../engine/embed/database/atomic_write.ts";
 import type { LeapingClock } from "../../../../engine/io/leaping_clock.ts";
 import { codeOf, range, untilAborted, untilCounts } from "../../../support/connection/queue_contract.ts";
 import { until } from "../../../support/programs/until.ts";
@@ -15,7 +15,7 @@ afterAll(removeFolders);
 
 const jobsOf = (values: number[]) => values.map((value) => ({ value }));
 
-const clockOf = (queue: unknown) => queueBehind(queue).topics.session.backend.machine.clock as LeapingClock;
+const clockOf = (queue: object) => JOB_SINKS.get(queue)!.jobs.session.backend.machine.clock as LeapingClock;
 
 /** Runs the waiting jobs, and resolves to the values whose commit has taken effect. */
 async function commitAll(db: Connection): Promise<number[]> {
