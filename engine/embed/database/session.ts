@@ -6,7 +6,7 @@ import { ignore, untilAborted } from "../../io/async/wait.ts";
 import type { Cancel } from "../../io/clock.ts";
 import type { Soon } from "../../io/disk.ts";
 import { keepingAlive } from "../../io/keep_alive.ts";
-import type { RecordAddress, SignalOption } from "./api.ts";
+import type { QueueWorker, RecordAddress, SignalOption } from "./api.ts";
 import type { Backend, PlannedWrite } from "./backend.ts";
 import { rethrowWithRemedy } from "./remedy.ts";
 
@@ -18,7 +18,7 @@ const BACKGROUND_MS_MAX = 3_000;
 export class Session {
   readonly backend: Backend;
   readonly #lifetime: Lifetime;
-  readonly #preludes = new Set<() => Promise<void>>();
+  readonly #workers = new Set<QueueWorker>();
   readonly #abandon = new AbortController();
   #pendingCount = 0;
   #onIdle: (() => void) | null = null;
@@ -47,10 +47,10 @@ export class Session {
     return this.#lifetime.onStop(action);
   }
 
-  /** `close` waits for `prelude`, during which the database still works. */
-  beforeClose(prelude: () => Promise<void>): Cancel {
-    this.#preludes.add(prelude);
-    return () => void this.#preludes.delete(prelude);
+  /** `close` closes `worker` first, while the database still works. */
+  beforeClose(worker: QueueWorker): Cancel {
+    this.#workers.add(worker);
+    return () => void this.#workers.delete(worker);
   }
 
   /** Never throws synchronously. `plan` validates the options. */
@@ -88,12 +88,18 @@ export class Session {
     return this.backend.isLocal ? question() : this.run(question, options);
   }
 
-  close(): Promise<void> {
-    return (this.#closing ??= keepingAlive(this.#close()));
+  async close(): Promise<void> {
+    const workers = [...this.#workers];
+    this.#closing ??= keepingAlive(this.#close());
+    await Promise.all(workers.map((worker) => worker.close()));
+    // A worker that is still open waits for the handler that is the caller.
+    if (!workers.some((worker) => this.#workers.has(worker))) await this.#closing;
   }
 
   async #close(): Promise<void> {
-    while (this.#preludes.size > 0) await Promise.all(Array.from(this.#preludes, (prelude) => prelude()));
+    while (this.#workers.size > 0) {
+      await Promise.allSettled([...this.#workers].flatMap((worker) => [worker.close(), worker.closed]));
+    }
     this.#lifetime.stop();
     const idle =
       this.#pendingCount === 0 ? Promise.resolve() : new Promise<void>((resolve) => (this.#onIdle = resolve));

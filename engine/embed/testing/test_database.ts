@@ -24,11 +24,9 @@ export async function testDatabase(options: TestDatabaseOptions = {}): Promise<T
   };
   try {
     const { openOn } = require("../database/database.ts") as typeof Databases;
-    const db = await openOn(scratch.path, ofDatabase, { ...systemMachine(options.logger), clock });
-    const close = db.close.bind(db);
+    const db = await openOn(scratch.path, ofDatabase, { ...systemMachine(options.logger), clock }, remove);
     return Object.assign(db, {
       clock: { now: () => clock.wallMs(), advance: (ms: number) => keepingAlive(clock.advance(ms, () => false)) },
-      close: () => close().finally(remove),
     });
   } catch (error) {
     remove();

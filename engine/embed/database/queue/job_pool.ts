@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from "node:async_hooks";
 import type { KafkaError } from "../../../core/model/errors.ts";
 import { Lifetime } from "../../../io/async/lifetime.ts";
 import { ignore } from "../../../io/async/wait.ts";
@@ -19,6 +20,8 @@ const SUSPECT_RUNS = 2;
 const LOST_RUNS_MAX = 4;
 const CRASHED = `its worker has crashed or stalled ${LOST_RUNS_MAX + 1} times while it ran`;
 const RETRY_MS = 1_000;
+/** The run whose handler is the caller. */
+const CALLER = new AsyncLocalStorage<JobRun>();
 
 export type Handler = (job: Job<unknown>) => unknown;
 
@@ -42,6 +45,8 @@ export class JobPool {
   /** Oldest first, with the time of their arrival. */
   readonly #ahead = new Map<JobRun, number>();
   readonly #suspects = new Map<JobRun, number>();
+  /** The handlers, of any worker, that wait for this one to close. */
+  readonly #closers = new Set<() => void>();
   #suspect: JobRun | null = null;
   #pace = { sinceMs: 0, count: 0, before: 0 };
   #isDraining = false;
@@ -88,6 +93,22 @@ export class JobPool {
     this.#lifetime.stop();
     this.#giveBack(Infinity);
     return this.#running.size === 0 ? Promise.resolve() : new Promise((resolve) => (this.#onIdle = resolve));
+  }
+
+  /** `closing` waits for handlers, so a handler that asks for it waits only for those that do not. */
+  async waitFor(closing: Promise<void>): Promise<void> {
+    const caller = CALLER.getStore();
+    if (caller === undefined || caller.isDone) return closing;
+    caller.closeCalls++;
+    const othersEnded = new Promise<void>((resolve) => this.#closers.add(resolve));
+    this.#releaseClosers();
+    await Promise.race([closing, othersEnded]).finally(() => caller.closeCalls--);
+  }
+
+  #releaseClosers(): void {
+    if (this.#running.size === 0 || this.#running.values().some(({ closeCalls }) => closeCalls === 0)) return;
+    for (const release of this.#closers) release();
+    this.#closers.clear();
   }
 
   #fill(): void {
@@ -142,6 +163,7 @@ export class JobPool {
     this.#fill();
     this.#options.onRoom();
     if (this.#running.size === 0) this.#onIdle();
+    else if (this.#isDraining) this.#releaseClosers();
   }
 
   /** For a job that has been delivered before. Resolves to whether its handler is to run now. */
@@ -165,7 +187,7 @@ export class JobPool {
     let job: Job<unknown> | null = null;
     try {
       job = run.toJob();
-      await handler(job);
+      await CALLER.run(run, handler, job);
       run.isDone = true;
     } catch (error) {
       // A handler that its signal has stopped has not failed, and has not crashed this worker.

@@ -28,6 +28,8 @@ export class JobRun {
   loss: KafkaError | null = null;
   /** Its handler has resolved. */
   isDone = false;
+  /** How many calls of `close` its handler is waiting for. */
+  closeCalls = 0;
   readonly #queue: QueueCodec;
   readonly #outcomes: Outcomes;
   // Most jobs need neither of these.

@@ -74,21 +74,24 @@ export class WorkerHandle implements QueueWorker {
     const { session } = this.#queue.topics;
     const joined = await this.#shares.heartbeat(this.#memberId, JOIN_EPOCH, signal);
     session.requireOpen();
-    const close = (): Promise<void> => this.close();
     RUNNING_WORKERS.add(this);
-    signal?.addEventListener("abort", close, { signal: this.#stop.signal });
-    this.#lifetime.onStop(session.beforeClose(close));
+    signal?.addEventListener("abort", () => this.#closeOnce(), { signal: this.#stop.signal });
+    this.#lifetime.onStop(session.beforeClose(this));
     this.#lifetime.onStop(keepProcessAlive());
     this.#lifetime.track(this.#stayMember(joined.memberEpoch, joined.heartbeatIntervalMs));
-    if (signal?.aborted === true) await close();
+    if (signal?.aborted === true) await this.#closeOnce();
   }
 
   close(): Promise<void> {
-    return (this.#closing ??= this.#close());
+    return this.#pool.waitFor(this.#closeOnce());
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  #closeOnce(): Promise<void> {
+    return (this.#closing ??= this.#close());
   }
 
   async #close(): Promise<void> {
@@ -157,6 +160,6 @@ export class WorkerHandle implements QueueWorker {
     const { name, session } = this.#queue.topics;
     warnProgram(session.backend.machine.logger, `a worker of queue ${name} has ended: ${(error as Error).message}`);
     this.#failure = { error };
-    void this.close();
+    void this.#closeOnce();
   }
 }
