@@ -1,3 +1,4 @@
+import type * as AsyncHooks from "node:async_hooks";
 import type * as Util from "node:util";
 import type * as Zlib from "node:zlib";
 import type * as Lz4 from "lz4-napi";
@@ -51,6 +52,10 @@ function loadCodec<Package>(name: string, load: () => Package): Package {
     const message = `this installation cannot load its ${name} codec: ${advice}`;
     throw new KafkaError(ErrorCode.UNSUPPORTED_COMPRESSION_TYPE, message, cause);
   }
+}
+
+export function asyncHooks(): typeof AsyncHooks {
+  return require("node:async_hooks") as typeof AsyncHooks;
 }
 
 export function util(): typeof Util {

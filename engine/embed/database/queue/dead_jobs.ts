@@ -1,6 +1,9 @@
+import { stateTopicOf } from "../../../core/model/queue_names.ts";
 import { ConflictError } from "../../../database/conflict_error.ts";
+import { ignore } from "../../../io/async/wait.ts";
 import type { DeadJob } from "../api.ts";
 import { codecOf } from "../record_format.ts";
+import { openPartitions } from "../topic_partitions.ts";
 import { QueueCodec, joined, writeOf } from "./queue_topics.ts";
 import type { QueueTopics, StateEntry } from "./queue_topics.ts";
 import { ID_HEADER, Prefix, attemptOf, deadPrefixOf, decodeJob, ownHeader, withOwnHeaders } from "./stored_job.ts";
@@ -32,7 +35,7 @@ export async function removeDead(topics: QueueTopics, id: string | null, retries
   let count = 0;
   for (let after = prefix; ;) {
     const page = await topics.page({ prefix, after, limit: JOBS_MAX, ...(signal && { signal }) });
-    if (page.length === 0) return count;
+    if (page.length === 0) break;
     const dead = page.filter(({ offset }) => offset < endOffset);
     const jobs = retries ? dead.map(({ value }) => decodeJob(value)) : [];
     const again = jobs.map((job) => topics.enqueue(withOwnHeaders(job, ownHeader(job, ID_HEADER)!)));
@@ -44,4 +47,12 @@ export async function removeDead(topics: QueueTopics, id: string | null, retries
       if (!(error instanceof ConflictError)) throw error;
     }
   }
+  // Tombstones are too small to start a compaction. The jobs are gone even if it fails, as without the right to Alter.
+  if (id === null && count > 0 && !retries) await compact(topics).catch(ignore);
+  return count;
+}
+
+async function compact({ name, session }: QueueTopics): Promise<void> {
+  const { stored } = await openPartitions(session, stateTopicOf(name), undefined, null);
+  await stored.cleanUp();
 }

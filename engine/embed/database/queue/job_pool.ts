@@ -1,8 +1,8 @@
-import { AsyncLocalStorage } from "node:async_hooks";
 import type { KafkaError } from "../../../core/model/errors.ts";
 import { Lifetime } from "../../../io/async/lifetime.ts";
 import { ignore } from "../../../io/async/wait.ts";
 import type { Clock } from "../../../io/clock.ts";
+import { asyncHooks } from "../../../io/late_packages.ts";
 import { Acknowledgement } from "../../../server/coordinators/share/in_flight.ts";
 import type { Job } from "../api.ts";
 import type { JobRun } from "./job_run.ts";
@@ -21,7 +21,7 @@ const LOST_RUNS_MAX = 4;
 const CRASHED = `its worker has crashed or stalled ${LOST_RUNS_MAX + 1} times while it ran`;
 const RETRY_MS = 1_000;
 /** The run whose handler is the caller. */
-const CALLER = new AsyncLocalStorage<JobRun>();
+const CALLER = new (asyncHooks().AsyncLocalStorage)<JobRun>();
 
 export type Handler = (job: Job<unknown>) => unknown;
 

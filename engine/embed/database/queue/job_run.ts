@@ -32,14 +32,16 @@ export class JobRun {
   closeCalls = 0;
   readonly #queue: QueueCodec;
   readonly #outcomes: Outcomes;
+  readonly #pause: (error: unknown) => Promise<void>;
   // Most jobs need neither of these.
   #outcome: Outcome | null = null;
   #abort: AbortController | null = null;
 
-  constructor(queue: QueueCodec, outcomes: Outcomes, delivery: Delivery) {
+  constructor(queue: QueueCodec, outcomes: Outcomes, delivery: Delivery, pause: (error: unknown) => Promise<void>) {
     this.delivery = delivery;
     this.#queue = queue;
     this.#outcomes = outcomes;
+    this.#pause = pause;
   }
 
   get address(): string {
@@ -55,7 +57,8 @@ export class JobRun {
   }
 
   get outcome(): Outcome {
-    return (this.#outcome ??= new Outcome(this.#outcomes, this.delivery.leaderEpoch, this.delivery.record.offset));
+    const { leaderEpoch, record } = this.delivery;
+    return (this.#outcome ??= new Outcome(this.#outcomes, leaderEpoch, record.offset, (error) => this.#waitOut(error)));
   }
 
   get isSettled(): boolean {
@@ -102,8 +105,17 @@ export class JobRun {
     }
     const next: RecordInput = withOwnHeaders(record, this.id, this.attempt + 1);
     const dueMs = Math.min(topics.nowMs + delayMs, TIME_MS_MAX);
-    await this.outcome.settle(writeOf([delayMs === 0 ? topics.enqueue(next) : delayed(topics, next, dueMs)]));
-    if (delayMs > 0) topics.onDue(dueMs);
+    // Also without a delay, because only the state topic takes records on a nearly full disk.
+    await this.outcome.settle(writeOf([delayed(topics, next, dueMs)]));
+    topics.onDue(dueMs);
+  }
+
+  /** The job keeps its lease while the disk refuses its outcome, so that its handler need not run again. */
+  async #waitOut(error: unknown): Promise<void> {
+    const isOfDisk = (each: unknown): boolean => (each as KafkaError)?.errorCode === ErrorCode.KAFKA_STORAGE_ERROR;
+    if (!isOfDisk(error) && !isOfDisk((error as Error)?.cause)) throw error;
+    if (this.loss === null) await this.#pause(error);
+    if (this.loss !== null) throw error;
   }
 
   async #commit(write: PlannedWrite, signal: AbortSignal | undefined): Promise<RecordAddress[]> {

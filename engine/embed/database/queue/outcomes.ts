@@ -76,10 +76,13 @@ export class Outcomes {
 export class Outcome {
   readonly #all: Outcomes;
   readonly #key: string;
+  readonly #waitOut: (error: unknown) => Promise<void>;
   #own = ABSENT;
 
-  constructor(all: Outcomes, leaderEpoch: number, offset: number) {
+  /** `waitOut` gets the error of a write, and rejects unless the write is to be repeated. */
+  constructor(all: Outcomes, leaderEpoch: number, offset: number, waitOut: (error: unknown) => Promise<void>) {
     this.#all = all;
+    this.#waitOut = waitOut;
     this.#key = `${all.prefix}${padded(leaderEpoch)}/${padded(offset)}`;
   }
 
@@ -124,9 +127,9 @@ export class Outcome {
         this.#own = { offset: addresses[write.records.length]!.offset, text };
         return addresses.slice(0, write.records.length);
       } catch (error) {
-        if (!(error instanceof ConflictError)) throw error;
+        if (!(error instanceof ConflictError)) await this.#waitOut(error);
         // Then it was a condition of the handler.
-        if ((await this.load()) === floorOffset && this.#own.offset === ownOffset) throw error;
+        else if ((await this.load()) === floorOffset && this.#own.offset === ownOffset) throw error;
       }
     }
     return null;

@@ -42,6 +42,7 @@ export class WorkerHandle implements QueueWorker {
   readonly #rules: WorkRules;
   readonly #pool: JobPool;
   readonly #trouble: Trouble;
+  readonly #outcomeTrouble: Trouble;
   readonly #memberId: string;
   /** Of the connection's clock, which a test does not move. */
   readonly #lifetime: Lifetime;
@@ -62,9 +63,9 @@ export class WorkerHandle implements QueueWorker {
     this.#memberId = machine.random.uuid();
     this.#lifetime = new Lifetime(shares.link.machine.clock);
     const onRoom = (): void => this.#sessions.forEach((session) => session.wake());
-    const ofOutcomes = new Trouble(queue.topics, "storing the outcome of a job");
-    const onTrouble = (error: unknown): void => this.#note(error, ofOutcomes);
-    const onOutcome = (): void => ofOutcomes.end();
+    this.#outcomeTrouble = new Trouble(queue.topics, "storing the outcome of a job");
+    const onTrouble = (error: unknown): void => this.#note(error, this.#outcomeTrouble);
+    const onOutcome = (): void => this.#outcomeTrouble.end();
     this.#pool = new JobPool({ clock: shares.link.machine.clock, handler, rules, onRoom, onTrouble, onOutcome });
   }
 
@@ -128,12 +129,16 @@ export class WorkerHandle implements QueueWorker {
 
   async #consume(route: PartitionRoute): Promise<void> {
     const outcomes = new Outcomes(this.#queue.topics, route.index);
+    const pause = (error: unknown): Promise<void> => {
+      this.#outcomeTrouble.note(error as Error);
+      return this.#lifetime.sleep(PAUSE_MS_MAX);
+    };
     const owner = {
       clock: this.#queue.topics.session.backend.machine.clock,
       room: (): number => this.#pool.room,
       onDelivery: (deliveries: readonly Delivery[]): void => {
         this.#trouble.end();
-        this.#pool.add(deliveries.map((delivery) => new JobRun(this.#queue, outcomes, delivery)));
+        this.#pool.add(deliveries.map((delivery) => new JobRun(this.#queue, outcomes, delivery, pause)));
       },
     };
     for (let pauseMs = 0; this.#closing === null;) {

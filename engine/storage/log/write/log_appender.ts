@@ -205,9 +205,10 @@ export class LogAppender {
     if (source !== "client") return null;
     const {
       backlog,
-      gate: { reason },
+      gate: { isExhausted, reason },
     } = this.#environment;
-    if (reason !== null) return refusal(ErrorCode.KAFKA_STORAGE_ERROR, reason);
+    const isExempt = this.#parts.policy.acceptsOnLowDisk === true && !isExhausted;
+    if (reason !== null && !isExempt) return refusal(ErrorCode.KAFKA_STORAGE_ERROR, reason);
     if (backlog.unwrittenBytes < UNWRITTEN_BYTES_MAX || !this.#writer.isBusy) return null;
     return refusal(ErrorCode.KAFKA_STORAGE_ERROR, "the disk is too slow: too much waits to be written");
   }
