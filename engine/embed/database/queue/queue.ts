@@ -77,9 +77,7 @@ export async function openQueue(session: Session, name: string, options: AnyQueu
   requireCount("partitions", options.partitions, 1);
   const codec = codecOf(options.values);
   session.backend.requireQueues();
-  // In this order, every queue that has jobs has its state.
-  const state = await openPartitions(session, stateTopicOf(name), undefined, STATE_CONFIG);
-  const jobs = await openPartitions(session, jobsTopicOf(name), options.partitions, JOBS_CONFIG);
+  const { jobs, state } = await openTopics(session, name, options.partitions);
   const open = OPEN.getOrInsertComputed(session, () => new Map()).getOrInsertComputed(
     `${jobs.stored.id} ${state.stored.id}`,
     () => new OpenQueue(new QueueTopics(name, jobs, state)),
@@ -87,10 +85,24 @@ export async function openQueue(session: Session, name: string, options: AnyQueu
   return new QueueHandle(open, codec);
 }
 
+/** The state is there before the jobs, and is checked after them, because a deletion may have come in between. */
+async function openTopics(session: Session, name: string, partitions: number | undefined) {
+  for (let before; ; ) {
+    const state = await openPartitions(session, stateTopicOf(name), undefined, STATE_CONFIG);
+    if (before?.state.stored.id === state.stored.id) return before;
+    before = { state, jobs: await openPartitions(session, jobsTopicOf(name), partitions, JOBS_CONFIG) };
+  }
+}
+
 export async function deleteQueue({ backend }: Session, name: string): Promise<boolean> {
   requireQueueName(name);
-  const hadJobs = await backend.deleteTopic(jobsTopicOf(name));
-  return (await backend.deleteTopic(stateTopicOf(name))) || hadJobs;
+  const [jobs, state] = [jobsTopicOf(name), stateTopicOf(name)];
+  for (let existed = false; ; ) {
+    for (const topic of [jobs, state]) existed = (await backend.deleteTopic(topic)) || existed;
+    // Whoever has opened the queue between the two deletions has created its jobs again.
+    const left = new Set(await backend.topicNames());
+    if (!left.has(jobs) || left.has(state)) return existed;
+  }
 }
 
 /** Implements `Queue` of api.ts, which documents the methods. */
