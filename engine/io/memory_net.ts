@@ -10,6 +10,7 @@ export const MEMORY_ADDRESS = { host: "this-process", port: 1 } as const;
 /** Connects a broker and its clients in one process. It has no socket, so nobody else can reach the broker. */
 export class MemoryNet implements Net, Dialer {
   readonly connectionsMax = Infinity;
+  readonly peer = "the database's own broker";
   readonly #clock: Clock;
   #options: ListenOptions | null = null;
 

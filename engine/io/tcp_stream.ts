@@ -36,6 +36,8 @@ export interface TcpEvents {
 
 /** Whoever connects to others: the system, or a host of a simulated network. */
 export interface Dialer {
+  /** What messages call the other end, if every address leads to the same one. */
+  readonly peer?: string | undefined;
   /** Rejects with an error whose `code` says why: ECONNREFUSED, ETIMEDOUT ... */
   connect(host: string, port: number, events: TcpEvents): Promise<TcpStream>;
 }

@@ -157,7 +157,7 @@ export class Client {
     const late = Promise.withResolvers<never>();
     late.promise.catch(() => {});
     const cancel = options.clock?.after(CONNECT_MS_MAX, () => {
-      const what = `${options.host}:${options.port} does not respond like a Kafka broker`;
+      const what = `${client.#address} does not respond like a Kafka broker`;
       client.#abort(null);
       const lookup = `the lookup of the name ${options.host} gets no answer`;
       late.reject(client.#isLookingUp ? new LookupTimedOut(lookup) : new NoKafkaAnswer(what));
@@ -178,8 +178,12 @@ export class Client {
     }
   }
 
+  get #address(): string {
+    return this.#dialer.peer ?? `${this.host}:${this.port}`;
+  }
+
   async #greet({ asksOwnApis = false, expected, traffic }: ClientOptions): Promise<void> {
-    const address = `${this.host}:${this.port}`;
+    const address = this.#address;
     try {
       this.#stream = await this.#dialer.connect(this.host, this.port, {
         borrows: traffic === "stream",
@@ -195,7 +199,8 @@ export class Client {
       if (isUnknown) throw new HostUnknown(`the name ${this.host} cannot be resolved`, { cause: error });
       const isRefused = (error as Error).name === "TlsRefused";
       if (isRefused) throw new HandshakeFailed(`${address}: ${(error as Error).message}`, { cause: error });
-      throw new ConnectionLost(`no broker responds at ${address}`, { cause: error });
+      const text = this.#dialer.peer === undefined ? `no broker responds at ${address}` : `${address} does not respond`;
+      throw new ConnectionLost(text, { cause: error });
     }
     if (this.#lost !== null) this.#stream.reset(); // given up meanwhile
     const versions = await this.call(
@@ -482,8 +487,7 @@ export class Client {
     if (this.#lost !== null) return;
     this.#leaveLifetime?.();
     this.#pins?.release();
-    const address = `${this.host}:${this.port}`;
-    this.#lost = new ConnectionClosed(`the connection to ${address} is closed`, { cause: error });
+    this.#lost = new ConnectionClosed(`the connection to ${this.#address} is closed`, { cause: error });
     const waiting = [...this.#waiting.values()];
     this.#waiting.clear();
     for (const one of waiting) one.failed(this.#lost);

@@ -78,7 +78,12 @@ export class RemoteBackend implements Backend {
     const lifetime = new Lifetime(clock);
     // Only the operations that are under way keep the process alive.
     const connect: Dialer["connect"] = (...to) => dialer.connect(...to).then((stream) => (stream.unref?.(), stream));
-    const options = { dialer: { connect }, lifetime, answerMsMax: SILENCE_MS_MAX, asksOwnApis: true };
+    const options = {
+      dialer: { connect, peer: dialer.peer },
+      lifetime,
+      answerMsMax: SILENCE_MS_MAX,
+      asksOwnApis: true,
+    };
     const connecting = Cluster.connect(servers, settings.clientId, clock, { ...options, ...(login && { login }) });
     const cluster = await within(clock, Math.min(settings.timeoutMs, TIMER_MS_MAX), connecting, () => {
       lifetime.stop();

@@ -22,6 +22,7 @@ const CLAIMED = new Set<string>();
  */
 export class SharedDirectory implements Dialer {
   readonly dir: string;
+  readonly peer: string;
   readonly #machine: Machine;
   readonly #socket: string;
   #owner: Owners.DirectoryOwner | null = null;
@@ -32,6 +33,7 @@ export class SharedDirectory implements Dialer {
 
   constructor(dir: string, machine: Machine) {
     this.dir = realPathOf(dir);
+    this.peer = `the process that owns ${this.dir}`;
     this.#machine = machine;
     this.#socket = `${this.dir}/${SOCKET_FILE}`;
   }
