@@ -30,7 +30,12 @@ export async function open(dir: string, options: DatabaseOptions): Promise<Datab
   return openOn(dir, options, systemMachine(options.logger));
 }
 
-export async function openOn(dir: string, options: DatabaseOptions, machine: Machine, onClosed?: () => void): Promise<Database> {
+export async function openOn(
+  dir: string,
+  options: DatabaseOptions,
+  machine: Machine,
+  onClosed?: () => void,
+): Promise<Database> {
   const store = await openDatabaseStore({ ...options, dir }, machine);
   void store.ended.then(onClosed);
   return databaseOn(store, machine, setsRetention(options.properties) ? {} : KEEP_RECORDS);

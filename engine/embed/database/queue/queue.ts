@@ -87,7 +87,7 @@ export async function openQueue(session: Session, name: string, options: AnyQueu
 
 /** The state is there before the jobs, and is checked after them, because a deletion may have come in between. */
 async function openTopics(session: Session, name: string, partitions: number | undefined) {
-  for (let before; ; ) {
+  for (let before; ;) {
     const state = await openPartitions(session, stateTopicOf(name), undefined, STATE_CONFIG);
     if (before?.state.stored.id === state.stored.id) return before;
     before = { state, jobs: await openPartitions(session, jobsTopicOf(name), partitions, JOBS_CONFIG) };
@@ -97,7 +97,7 @@ async function openTopics(session: Session, name: string, partitions: number | u
 export async function deleteQueue({ backend }: Session, name: string): Promise<boolean> {
   requireQueueName(name);
   const [jobs, state] = [jobsTopicOf(name), stateTopicOf(name)];
-  for (let existed = false; ; ) {
+  for (let existed = false; ;) {
     for (const topic of [jobs, state]) existed = (await backend.deleteTopic(topic)) || existed;
     // Whoever has opened the queue between the two deletions has created its jobs again.
     const left = new Set(await backend.topicNames());

@@ -33,21 +33,25 @@ async function interleave(backend: Backend, order: number, works: ((session: Ses
   return { results: await Promise.all(results), close: () => Promise.all(sessions.map((each) => each.close())) };
 }
 
-test.each([true, false])("deleting a queue while it is opened leaves all of it or none (exists: %p)", async (exists) => {
-  await using db = await testDatabase();
-  const { backend } = queueBehind(await db.queue("other")).topics.session;
-  for (const order of range(2 ** STEPS)) {
-    if (exists) await db.queue("q");
-    const { close, results } = await interleave(backend, order, [
-      (session) => openQueue(session, "q", {}),
-      (session) => deleteQueue(session, "q"),
-    ]);
-    const queue = results[0] as Awaited<ReturnType<typeof openQueue>>;
-    const topics = db.listTopics().filter((name) => name.endsWith(".q"));
-    const codes = [await codeOf(queue.add(1)), await codeOf(queue.add(1, { delay: 60_000 }))];
-    const code = topics.length > 0 ? "nothing" : "UNKNOWN_TOPIC_OR_PARTITION";
-    expect([order, topics.length % 2, ...codes]).toEqual([order, 0, code, code]);
-    await close();
-    await db.deleteQueue("q");
-  }
-}, 60_000);
+test.each([true, false])(
+  "deleting a queue while it is opened leaves all of it or none (exists: %p)",
+  async (exists) => {
+    await using db = await testDatabase();
+    const { backend } = queueBehind(await db.queue("other")).topics.session;
+    for (const order of range(2 ** STEPS)) {
+      if (exists) await db.queue("q");
+      const { close, results } = await interleave(backend, order, [
+        (session) => openQueue(session, "q", {}),
+        (session) => deleteQueue(session, "q"),
+      ]);
+      const queue = results[0] as Awaited<ReturnType<typeof openQueue>>;
+      const topics = db.listTopics().filter((name) => name.endsWith(".q"));
+      const codes = [await codeOf(queue.add(1)), await codeOf(queue.add(1, { delay: 60_000 }))];
+      const code = topics.length > 0 ? "nothing" : "UNKNOWN_TOPIC_OR_PARTITION";
+      expect([order, topics.length % 2, ...codes]).toEqual([order, 0, code, code]);
+      await close();
+      await db.deleteQueue("q");
+    }
+  },
+  60_000,
+);

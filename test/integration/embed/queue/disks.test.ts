@@ -34,7 +34,7 @@ async function start(isConnected: boolean) {
   let db: Connection = stack.use(await databaseOn(store, machine, {}));
   if (isConnected) {
     const dialer = new MemoryNet(clock);
-    stack.adopt(await startNodeOn(store, machine, dialer), (node) => node.stop());
+    stack.adopt(await startNodeOn(store, machine, dialer), async (node) => void (await node.stop()));
     const server = { servers: `${MEMORY_ADDRESS.host}:${MEMORY_ADDRESS.port}`, dialer };
     db = stack.use(handleOf(await RemoteBackend.connect(machine, server, DEFAULT_SETTINGS)));
   }
@@ -99,29 +99,33 @@ describe.each([
     await kit.untilLater("there is space", () => !kit.isRefusing());
   }, 60_000);
 
-  test.each([NEARLY_FULL, 10 * MIB, 0])("with %d bytes free, a commit and a failure wait, and cost no run", async (free) => {
-    await using kit = await start(isConnected);
-    const { queue } = kit;
-    const gate = Promise.withResolvers<void>();
-    const runs: string[] = [];
-    const handler = async (job: Job<unknown>): Promise<void> => {
-      runs.push(`${job.value}/${job.attempt}`);
-      await gate.promise;
-      if (job.value === 1 && job.attempt === 1) throw new Error("failed");
-      await kit.commit(job);
-    };
-    await queue.work(handler, { attempts: 2, concurrency: 2 });
-    await queue.addMany([...jobsOf(3), { value: 3, delay: 5_000 }]);
-    await until("two run", () => runs.length === 2);
-    await kit.leaveFree(free);
-    gate.resolve();
-    await kit.untilLater("it warns", () => kit.hasLogged(/^warn storing the outcome.*needs 160 MiB free/));
-    expect(await kit.committed()).toEqual([]);
-    await kit.leaveFree(CAPACITY);
-    await kit.untilLater("all are committed", async () => (await kit.committed()).length >= 4);
-    await untilCounts(queue);
-    expect([await kit.committed(), runs.sort()]).toEqual([range(4), ["0/1", "1/1", "1/2", "2/1", "3/1"]]);
-  }, 60_000);
+  test.each([NEARLY_FULL, 10 * MIB, 0])(
+    "with %d bytes free, a commit and a failure wait, and cost no run",
+    async (free) => {
+      await using kit = await start(isConnected);
+      const { queue } = kit;
+      const gate = Promise.withResolvers<void>();
+      const runs: string[] = [];
+      const handler = async (job: Job<unknown>): Promise<void> => {
+        runs.push(`${job.value}/${job.attempt}`);
+        await gate.promise;
+        if (job.value === 1 && job.attempt === 1) throw new Error("failed");
+        await kit.commit(job);
+      };
+      await queue.work(handler, { attempts: 2, concurrency: 2 });
+      await queue.addMany([...jobsOf(3), { value: 3, delay: 5_000 }]);
+      await until("two run", () => runs.length === 2);
+      await kit.leaveFree(free);
+      gate.resolve();
+      await kit.untilLater("it warns", () => kit.hasLogged(/^warn storing the outcome.*needs 160 MiB free/));
+      expect(await kit.committed()).toEqual([]);
+      await kit.leaveFree(CAPACITY);
+      await kit.untilLater("all are committed", async () => (await kit.committed()).length >= 4);
+      await untilCounts(queue);
+      expect([await kit.committed(), runs.sort()]).toEqual([range(4), ["0/1", "1/1", "1/2", "2/1", "3/1"]]);
+    },
+    60_000,
+  );
 
   test("a first worker starts on a nearly full disk, and a job that returned to the queue runs", async () => {
     await using kit = await start(isConnected);
@@ -137,24 +141,28 @@ describe.each([
     expect(seen).toEqual([0, 1]);
   }, 60_000);
 
-  test.each(["slow", "hanging", "out of space"])("each job commits once on a disk that is %s", async (fault) => {
-    await using kit = await start(isConnected);
-    const { disk, queue } = kit;
-    const gate = Promise.withResolvers<void>();
-    await queue.work((job) => gate.promise.then(() => kit.commit(job)), { attempts: 1, concurrency: 4 });
-    await queue.addMany(jobsOf(20));
-    await untilCounts(queue, { running: 4, waiting: 16 });
-    if (fault === "slow") kit.device.syncMs = 30;
-    disk.holdSyncs = fault === "hanging";
-    // Unlike above, the free space that the disk reports gives no warning.
-    if (fault === "out of space") disk.plan = ({ kind }) => (kind === "write" ? "ENOSPC" : "go");
-    gate.resolve();
-    let seconds = 0;
-    await kit.untilLater("a lease's time has passed", () => ++seconds > 20);
-    [disk.holdSyncs, disk.plan] = [false, null];
-    disk.releaseSyncs();
-    await kit.untilLater("all are committed", async () => (await kit.committed()).length >= 20);
-    await untilCounts(queue);
-    expect(await kit.committed()).toEqual(range(20));
-  }, 60_000);
+  test.each(["slow", "hanging", "out of space"])(
+    "each job commits once on a disk that is %s",
+    async (fault) => {
+      await using kit = await start(isConnected);
+      const { disk, queue } = kit;
+      const gate = Promise.withResolvers<void>();
+      await queue.work((job) => gate.promise.then(() => kit.commit(job)), { attempts: 1, concurrency: 4 });
+      await queue.addMany(jobsOf(20));
+      await untilCounts(queue, { running: 4, waiting: 16 });
+      if (fault === "slow") kit.device.syncMs = 30;
+      disk.holdSyncs = fault === "hanging";
+      // Unlike above, the free space that the disk reports gives no warning.
+      if (fault === "out of space") disk.plan = ({ kind }) => (kind === "write" ? "ENOSPC" : "go");
+      gate.resolve();
+      let seconds = 0;
+      await kit.untilLater("a lease's time has passed", () => ++seconds > 20);
+      [disk.holdSyncs, disk.plan] = [false, null];
+      disk.releaseSyncs();
+      await kit.untilLater("all are committed", async () => (await kit.committed()).length >= 20);
+      await untilCounts(queue);
+      expect(await kit.committed()).toEqual(range(20));
+    },
+    60_000,
+  );
 });
