@@ -1,4 +1,5 @@
 import { ConflictError } from "../../../database/conflict_error.ts";
+import { ignore } from "../../../io/async/wait.ts";
 import type { DeadJob } from "../api.ts";
 import { codecOf } from "../record_format.ts";
 import { QueueCodec, joined, writeOf } from "./queue_topics.ts";
@@ -40,7 +41,7 @@ export async function removeDead(topics: QueueTopics, id: string | null, retries
   let count = 0;
   for (let after = prefix; ;) {
     const page = await topics.page({ prefix, after, limit: JOBS_MAX, ...(signal && { signal }) });
-    if (page.length === 0) return count;
+    if (page.length === 0) break;
     const dead = page.filter(({ offset }) => offset < endOffset);
     const jobs = retries ? dead.map(({ value }) => decodeJob(value)) : [];
     const again = jobs.map((job) => topics.enqueue(withOwnHeaders(job, ownHeader(job, ID_HEADER)!)));
@@ -52,4 +53,7 @@ export async function removeDead(topics: QueueTopics, id: string | null, retries
       if (!(error instanceof ConflictError)) throw error;
     }
   }
+  // Tombstones are too small to start a compaction. The jobs are gone even if it fails, as without the right to Alter.
+  if (id === null && count > 0 && !retries) await topics.compactState().catch(ignore);
+  return count;
 }

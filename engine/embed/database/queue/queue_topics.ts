@@ -72,6 +72,10 @@ export class QueueTopics {
     return (await this.#state.withEnds(this.#state.at(0), signal)).ends[0]!;
   }
 
+  async compactState(): Promise<void> {
+    await this.#state.stored.cleanUp();
+  }
+
   /** A waiting job. */
   enqueue({ headers = NONE, key = null, value }: RecordInput): PlacedRecord {
     return { target: this.jobs.nextWithoutKey(undefined), input: { key, value, headers } };

@@ -16,7 +16,7 @@ export async function sweep(topics: QueueTopics, openShares: () => Promise<Share
   shares.routes.renewIfOld();
   for (const route of shares.routes.partitions) {
     const { logStartOffset, startOffset } = await shares.progress(route);
-    // This comes first, because a disk that is nearly full refuses tombstones.
+    // This comes first, because a full disk refuses tombstones.
     if (startOffset > logStartOffset) await topics.jobs.all[route.index]?.deleteBefore(startOffset);
     await new Outcomes(topics, route.index).sweep(startOffset);
   }
