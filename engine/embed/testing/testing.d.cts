@@ -599,7 +599,7 @@ interface Backoff {
 interface QueueWorker extends AsyncDisposable {
     /** Resolves when the worker has closed. Rejects if it cannot go on, as after the deletion of its queue. */
     readonly closed: Promise<void>;
-    /** Takes no more jobs, and waits for the running ones, up to `closeTimeout`. */
+    /** Takes no more jobs, and waits for the running ones, up to `closeTimeout`. A handler may await it too. */
     close(): Promise<void>;
 }
 

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type { Backend } from "../../../../engine/embed/database/backend.ts";
 import { deleteQueue, openQueue } from "../../../../engine/embed/database/queue/queue.ts";
-import { queueBehind } from "../../../../engine/embed/database/queue/queue_topics.ts";
+import { JOB_SINKS } from "../../../../engine/embed/database/atomic_write.ts";
 import { Session } from "../../../../engine/embed/database/session.ts";
 import { testDatabase } from "../../../../engine/embed/testing/index.ts";
 import { codeOf, range } from "../../../support/connection/queue_contract.ts";
@@ -37,7 +37,7 @@ test.each([true, false])(
   "deleting a queue while it is opened leaves all of it or none (exists: %p)",
   async (exists) => {
     await using db = await testDatabase();
-    const { backend } = queueBehind(await db.queue("other")).topics.session;
+    const { backend } = JOB_SINKS.get(await db.queue("other"))!.jobs.session;
     for (const order of range(2 ** STEPS)) {
       if (exists) await db.queue("q");
       const { close, results } = await interleave(backend, order, [
