@@ -29,6 +29,9 @@ type Source =
   /** `offsets` are relative to the monotonic clock. */
   | { readonly kind: "cluster"; readonly offsets: Range; readonly guard: JumpGuard };
 
+/** More than the error of a heartbeat's report. */
+const PRECISE_MS = 1_000;
+
 type Clocks = Pick<Clock, "monotonicMs" | "wallMs">;
 
 /**
@@ -45,6 +48,8 @@ export class ExpiryClock {
   readonly #clock: Clocks;
   readonly #ownGuard: JumpGuard;
   #source: Source;
+  /** The latest reports in a row from which this clock has differed. One alone may have been delayed. */
+  #differenceCount = 0;
 
   constructor(clock: Clocks, isInCluster = false) {
     this.#clock = clock;
@@ -82,12 +87,20 @@ export class ExpiryClock {
     return clusterMs > 0 && Math.abs(clusterMs - ownMs) > CORRECTION_MS_MAX ? (clusterMs as TimestampMs) : ownMs;
   }
 
+  /** For delayed jobs, where a leader change must not move the time by seconds either. */
+  scheduleMs(): TimestampMs {
+    return this.#differenceCount > 1 ? (this.#clusterLatestMs() as TimestampMs) : this.stampMs();
+  }
+
   /** The system clock. After a suspension of all machines, it is right for a few heartbeats before the median is. */
   ownMs(): TimestampMs {
     return this.#clock.wallMs();
   }
 
   hear(time: ClusterTime): void {
+    const ownMs = this.#clock.wallMs();
+    const differs = time.kind === "between" && Math.max(time.earliestMs - ownMs, ownMs - time.latestMs) > PRECISE_MS;
+    if (time.kind !== "unknown") this.#differenceCount = differs ? this.#differenceCount + 1 : 0;
     if (time.kind === "uncompared") this.#source = { kind: "own" };
     if (time.kind !== "between") return;
     const clock = this.#clock;

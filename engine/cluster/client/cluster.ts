@@ -190,11 +190,11 @@ export class Cluster {
    * The connection to one broker, by the id that metadata gave it. A broker responds in the order of the requests, so
    * those that wait there need a `lane` of their own.
    */
-  broker(nodeId: number, lane = ""): Promise<Client> {
+  broker(nodeId: number, lane = "", partition = "the partition"): Promise<Client> {
     const address = this.#addresses.get(nodeId);
     if (address !== undefined) return this.#connection(`${nodeId} ${lane}`, address);
-    const reason = nodeId < 0 ? "no broker leads the partition now" : `no broker has the id ${nodeId}`;
-    return Promise.reject(new KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, reason));
+    const reason = nodeId < 0 ? `no broker leads ${partition} now` : `no broker has the id ${nodeId}`;
+    return Promise.reject(new KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, `${reason}: see \`millrace cluster\``));
   }
 
   #connection(name: string, address: ServerAddress): Promise<Client> {

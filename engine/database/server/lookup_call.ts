@@ -116,7 +116,7 @@ export class LookupCall {
         stableOffset: lastStableOffset,
         highWatermark,
         compactedTo: isCompacted(log.config) ? log.compaction.reachedOffset : -1,
-        nowMs: target.machine.clock.wallMs(),
+        nowMs: this.#served.engine.store.environment.expiry.scheduleMs(),
         indexedTo: target.indexInUse?.endOffset ?? 0,
         found,
         results,

@@ -128,7 +128,7 @@ export interface Target {
   /** Calls `wake` when the key, or without one the partition, may have a record at or after `offset`. */
   watch(key: SearchKey | null, offset: number, wake: (failure?: unknown) => void): Watch;
   deleteBefore(offset: number): Promise<void>;
-  /** The wall clock of the process that leads it. */
+  /** The time of the process that leads it, or of its cluster. */
   leaderTimeMs(): Soon<number>;
 }
 

@@ -20,6 +20,8 @@ const PAUSE_SHARE = 1 / 6;
 export interface Route {
   /** -1 if there is none now. */
   readonly nodeId: number;
+  /** Of a partition. */
+  readonly name?: string;
   /** Asks the cluster again. Rejects only if the route will never lead anywhere. */
   renew(): Promise<void>;
 }
@@ -195,7 +197,7 @@ export class Operation {
       if (waitedMs > 0 && waitedMs % SUSPECT_MS < TICK_MS) suspect().catch(abandon);
     };
     this.#all.options.cluster
-      .broker(nodeId, lane)
+      .broker(nodeId, lane, route.name)
       .then((connected) => (isOver || this.#failure !== null ? outcome.promise : send((client = connected))))
       .then(outcome.resolve, outcome.reject);
     try {

@@ -24,7 +24,7 @@ function cluster(registered: number[], errors: Record<number, number | null>, ma
     const [earliest, latest, stamp] = [expiry.earliestMs(), expiry.latestMs(), expiry.stampMs()];
     return { earliest: earliest - nowMs, latest: latest - nowMs, stamp: stamp - nowMs, doubt: expiry.doubt()?.kind };
   };
-  return { after, errors };
+  return { after, errors, scheduleError: () => expiry.scheduleMs() - TRUE_MS - time.elapsedMs };
 }
 
 const RIGHT = { earliest: 0, latest: 0, stamp: 0, doubt: undefined };
@@ -74,4 +74,14 @@ test.each([
   ["only brokers that report no clock", [1, 2], { 1: 0, 2: null }],
 ])("with %s, a node's own clock decides", (_what, registered, errors) => {
   expect(cluster(registered, errors).after(0)).toEqual(RIGHT);
+});
+
+test.each([
+  [500, [500, 500]],
+  [30_000, [30_000, 0]],
+  [-30_000, [-30_000, 0]],
+  [WEEK_MS, [0, 0]],
+])("delayed jobs do not follow a clock that is off by %d ms, unless that is little", (errorMs, expected) => {
+  const { after, scheduleError } = cluster([1, 2, 3], { 1: errorMs, 2: 0, 3: 0 });
+  expect(expected.map(() => (after(2_000), scheduleError()))).toEqual(expected);
 });

@@ -14,6 +14,7 @@ import { deadLetterRefusal } from "../configs/dead_letter_configs.ts";
 import { brokerNameRefusal } from "../configs/describe_configs.ts";
 import { MIN_ISR_CONFIG, hasElr, minIsrChange } from "../eligible_leaders.ts";
 import { groupConfigsRefusal } from "../configs/group_configs.ts";
+import { queueConfigRefusal } from "../../../core/model/queue_names.ts";
 import type { MetadataImage } from "../image.ts";
 import { ConfigResourceType } from "../image.ts";
 import { internalConfigRefusal } from "../internal_topics.ts";
@@ -266,7 +267,8 @@ function planTopicChanges(
     const text = `The topic '${target.resourceName}' does not exist.`;
     throw new Refusal(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, text);
   }
-  const harm = registryConfigRefusal(topic.name, after, topic.partitions.length);
+  const harm = registryConfigRefusal(topic.name, after, topic.partitions.length) ??
+    queueConfigRefusal(topic.name, after);
   if (harm !== null) throw new Refusal(ErrorCode.INVALID_CONFIG, harm);
   const records: MetadataRecord[] = [];
   for (const [name, value] of changes) {

@@ -1,7 +1,7 @@
 import type { Uuid } from "../../../core/base/uuid.ts";
 import { ZERO_UUID } from "../../../core/base/uuid.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
-import { KEEP_JOBS, queueOf } from "../../../core/model/queue_names.ts";
+import { queueConfigRefusal, requiredConfigsOf } from "../../../core/model/queue_names.ts";
 import { PARTITIONS_PER_REQUEST_MAX } from "../../../core/model/limits.ts";
 import {
   METADATA_TOPIC_NAME, REMOTE_METADATA_TOPIC, collisionKey, isInternalTopic, topicNameInvalidReason,
@@ -94,7 +94,7 @@ function planTopic(
   const partitions = topic.assignments.length > 0
     ? assignedPartitions(context, topic)
     : placedPartitions(context, topic, budget);
-  const harm = registryConfigRefusal(topic.name, configs, partitions.length);
+  const harm = registryConfigRefusal(topic.name, configs, partitions.length) ?? queueConfigRefusal(topic.name, configs);
   if (harm !== null) throw new Refusal(ErrorCode.INVALID_CONFIG, harm);
   const { image } = context;
   const recovery = recoveryOf(context, topic, configs);
@@ -156,7 +156,7 @@ function requestedConfigs(topic: TopicRequest): Map<string, string> {
     throw new Refusal(ErrorCode.INVALID_CONFIG, text);
   }
   // A producer may create a queue's topic long before any worker opens it.
-  const defaults = queueOf(topic.name) === null ? [] : Object.entries(KEEP_JOBS);
+  const defaults = requiredConfigsOf(topic.name);
   return new Map([...defaults, ...topic.configs.map((config) => [config.name, config.value!] as const)]);
 }
 

@@ -108,7 +108,7 @@ export const keyLookupResponse = message({
       highWatermark: int64({ default: 0 }),
       /** A record below it may have made compaction remove an older one. -1 if the topic is not compacted. */
       compactedTo: int64({ default: -1 }),
-      /** The leader's wall clock. */
+      /** See ExpiryClock.scheduleMs. */
       nowMs: int64({ default: 0 }),
       /** How far the index is built. */
       indexedTo: int64({ default: 0 }),

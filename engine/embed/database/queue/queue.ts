@@ -1,5 +1,5 @@
 import { UsageError } from "../../../core/model/errors.ts";
-import { KEEP_JOBS, jobsTopicOf, stateTopicOf } from "../../../core/model/queue_names.ts";
+import { KEEP_JOBS, KEEP_STATE, jobsTopicOf, stateTopicOf } from "../../../core/model/queue_names.ts";
 import { topicNameInvalidReason } from "../../../core/model/topic_name.ts";
 import { requireKnown } from "../../../database/options.ts";
 import { untilAborted } from "../../../io/async/wait.ts";
@@ -32,7 +32,7 @@ const JOBS_CONFIG = { ...SEGMENTS, ...KEEP_JOBS, "max.message.bytes": String(2 <
 /** A job that a Kafka producer has compressed is stored here without compression. */
 const STATE_CONFIG = {
   ...SEGMENTS,
-  "cleanup.policy": "compact",
+  ...KEEP_STATE,
   "delete.retention.ms": "600000",
   "max.message.bytes": String(48 << 20),
 };

@@ -76,17 +76,21 @@ export class QueueTopics {
     await this.#state.stored.cleanUp();
   }
 
-  /** A waiting job. */
+  /** A waiting job. Records get the queue's time, because a broker refuses those of a clock that is far ahead. */
   enqueue({ headers = NONE, key = null, value }: RecordInput): PlacedRecord {
-    return { target: this.jobs.nextWithoutKey(undefined), input: { key, value, headers } };
+    return {
+      target: this.jobs.nextWithoutKey(undefined),
+      input: { key, value, headers, timestamp: this.clock.earliestMs },
+    };
   }
 
   bury(job: RecordInput, name: string, error: string): PlacedRecord {
-    return { target: this.#state.at(0), input: deadRecord(job, name, error, this.clock.latestMs) };
+    const timestamp = this.clock.earliestMs;
+    return { target: this.#state.at(0), input: { ...deadRecord(job, name, error, timestamp), timestamp } };
   }
 
   put(key: string, value: Uint8Array | null): PlacedRecord {
-    return { target: this.#state.at(0), input: { key: utf8Of(key), value } };
+    return { target: this.#state.at(0), input: { key: utf8Of(key), value, timestamp: this.clock.earliestMs } };
   }
 
   expect(key: string, offset: number | null): Condition {

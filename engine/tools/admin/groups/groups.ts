@@ -6,6 +6,7 @@ import { listGroups } from "../../client/groups.ts";
 import type { ListedGroup } from "../../client/groups.ts";
 import { SystemClock } from "../../../io/clock.ts";
 import { KafkaError, UsageError } from "../../../core/model/errors.ts";
+import { queueOf } from "../../../core/model/queue_names.ts";
 import { deleteGroupsRequest, deleteGroupsResponse } from "../../../core/wire/api/42_delete_groups.ts";
 import { allBrokers } from "../cluster/brokers.ts";
 import type { Command, Flags } from "../../shell/command.ts";
@@ -104,8 +105,8 @@ const ACTIONS: Record<string, (work: GroupWork) => Promise<number>> = {
   list,
   describe: async (work) => describeGroups(work, await wantedGroups(work)),
   delete: deleteGroups,
-  "reset-offsets": async (work) => resetOffsets(work, await wantedGroups(work)),
-  "delete-offsets": async (work) => deleteOffsets(work, await wantedGroups(work)),
+  "reset-offsets": async (work) => resetOffsets(work, await groupsWithOffsets(work)),
+  "delete-offsets": async (work) => deleteOffsets(work, await groupsWithOffsets(work)),
 };
 
 async function list(work: GroupWork): Promise<number> {
@@ -194,6 +195,14 @@ async function wantedGroups(work: GroupWork): Promise<readonly string[]> {
   const brokers = (await allBrokers(cluster)).map(({ id }) => id);
   const groups = await listGroups(cluster, clock, brokers, { states: [], types: [] });
   return groups.filter(isOfConsumers).map(({ groupId }) => groupId);
+}
+
+/** The broker would say that a queue's share group does not exist. */
+async function groupsWithOffsets(work: GroupWork): Promise<readonly string[]> {
+  const ofQueue = work.flags.list("group").find((groupId) => queueOf(groupId) !== null);
+  if (ofQueue === undefined) return wantedGroups(work);
+  const advice = "add a job to run it again, or delete the queue with db.deleteQueue";
+  throw new UsageError(`${printable(ofQueue)} records which jobs of a queue are finished: ${advice}`);
 }
 
 /** The texts of Kafka's Java client. */

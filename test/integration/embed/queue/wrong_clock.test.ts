@@ -33,21 +33,24 @@ async function start(offMs: number) {
   return { broker, clock, queue, untilReleased, [Symbol.asyncDispose]: () => db.close().then(() => broker.close()) };
 }
 
-test.each([50, -50])("a process whose clock is off by %d minutes runs jobs at the broker's time", async (minutes) => {
-  await using kit = await start(minutes * MINUTE);
-  const { broker, queue } = kit;
-  const right = await (await broker.connect()).queue<string>("q");
-  await right.add("of another process", { delay: 30 * MINUTE });
-  await right.repeat("r", "repeated", { every: 20 * MINUTE });
-  await queue.add("at", { at: broker.clock.now() + 31 * MINUTE });
-  await queue.add("delay", { delay: 32 * MINUTE });
-  expect(await kit.untilReleased()).toEqual([]);
-  await broker.clock.advance(35 * MINUTE);
-  await untilCounts(queue, { delayed: 1 });
-  expect(await kit.untilReleased()).toEqual(["repeated", "of another process", "at", "delay"]);
-  const [{ next }] = await Array.fromAsync(queue.repeating());
-  expect(Math.round((next - broker.clock.now()) / MINUTE)).toBe(5);
-});
+test.each([50, 500, -50])(
+  "a process whose clock is off by %d minutes runs jobs at the broker's time",
+  async (minutes) => {
+    await using kit = await start(minutes * MINUTE);
+    const { broker, queue } = kit;
+    const right = await (await broker.connect()).queue<string>("q");
+    await right.add("of another process", { delay: 30 * MINUTE });
+    await right.repeat("r", "repeated", { every: 20 * MINUTE });
+    await queue.add("at", { at: broker.clock.now() + 31 * MINUTE });
+    await queue.add("delay", { delay: 32 * MINUTE });
+    expect(await kit.untilReleased()).toEqual([]);
+    await broker.clock.advance(35 * MINUTE);
+    await untilCounts(queue, { delayed: 1 });
+    expect(await kit.untilReleased()).toEqual(["repeated", "of another process", "at", "delay"]);
+    const [{ next }] = await Array.fromAsync(queue.repeating());
+    expect(Math.round((next - broker.clock.now()) / MINUTE)).toBe(5);
+  },
+);
 
 test.each([50, -50])("a job that is added just after the clock was set by %d minutes is not early", async (minutes) => {
   await using kit = await start(0);

@@ -100,6 +100,28 @@ describe("an operator", () => {
     expect(await command("groups", "--delete", "--group", NAME)).toMatchObject({ code: 0 });
   });
 
+  test.each(["--reset-offsets --to-earliest --execute", "--delete-offsets"])("is told why %s fails", async (words) => {
+    const refused = await command("groups", ...words.split(" "), "--group", NAME, "--topic", NAME);
+    expect(refused.error).toContain(ADVICE);
+  });
+
+  test.each([
+    [NAME, "--add-config", "retention.ms=1000"],
+    [NAME, "--add-config", "cleanup.policy=compact"],
+    [NAME, "--delete-config", "retention.bytes"],
+    [STATE, "--add-config", "cleanup.policy=[compact,delete]"],
+    [STATE, "--delete-config", "cleanup.policy"],
+  ])("cannot let %s lose jobs by %s %s", async (topic, flag, config) => {
+    const alter = (...words: string[]) => command("configs", "--alter", "--topic", topic, ...words);
+    expect(await alter(flag, config)).toMatchObject({ code: 1, error: expect.stringContaining("would lose jobs") });
+    expect(await alter("--add-config", "min.insync.replicas=1")).toMatchObject({ code: 0 });
+  });
+
+  test("cannot create a queue's topic with a retention", async () => {
+    const refused = await command("topics", "--create", "--topic", `${NAME}2`, "--config", "retention.ms=1000");
+    expect(refused).toMatchObject({ code: 1, error: expect.stringContaining("would lose jobs") });
+  });
+
   test("cannot make the group skip jobs, or take aborted ones", async () => {
     const set = (config: string) => command("configs", "--alter", "--group", NAME, "--add-config", config);
     for (const config of ["share.auto.offset.reset=latest", "share.isolation.level=read_uncommitted"]) {
