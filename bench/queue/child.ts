@@ -96,15 +96,20 @@ async function latency(): Promise<number[]> {
 
 /** The jobs that wait for a day stay, because the suite reads the server's memory afterwards. */
 async function delayed(): Promise<number[]> {
-  const count = Math.ceil((3 * measuredMs) / PAUSE_MS);
-  const [all, lateness] = [Promise.withResolvers<void>(), [] as number[]];
-  await queue.work(100, ({ atMs }) => {
-    if (lateness.push(Date.now() - atMs) === count) all.resolve();
-  });
+  let onJob: (lateMs: number) => void;
+  await queue.work(100, ({ atMs }) => onJob(Date.now() - atMs));
+  const latenessDuring = async (ms: number): Promise<number[]> => {
+    const count = Math.ceil(ms / PAUSE_MS);
+    const times: number[] = [];
+    const all = Promise.withResolvers<number[]>();
+    onJob = (lateMs) => times.push(lateMs) === count && all.resolve(times);
+    const firstMs = Date.now() + LEAD_MS;
+    await fill(count, (index) => dueAt(firstMs + index * PAUSE_MS));
+    return all.promise;
+  };
+  await latenessDuring(warmMs);
   await fill(delayedCount, () => dueAt(Date.now() + DAY_MS));
-  const firstMs = Date.now() + LEAD_MS;
-  await fill(count, (index) => dueAt(firstMs + index * PAUSE_MS));
-  await all.promise;
+  const lateness = await latenessDuring(3 * measuredMs);
   if (quantile(lateness, 0) < 0) throw new Error("a job has run early");
   return [quantile(lateness, 0.99)];
 }
