@@ -115,7 +115,7 @@ export function deadRecord(job: RecordInput, name: string, error: string, atMs: 
   return { key: utf8Of(deadPrefixOf(ownHeader(job, ID_HEADER)!) + name), value: encodeJob({ ...job, atMs, error }) };
 }
 
-/** It has no timestamp, so it gets that of its append. */
+/** Replaces any that it has. */
 export function withOwnHeaders({ headers = [], key = null, value }: RecordInput, id: string, attempt = 1): RecordInput {
   const own: RecordHeader[] = [{ key: ID_HEADER, value: utf8Of(id) }];
   if (attempt > 1) own.push({ key: ATTEMPT_HEADER, value: utf8Of(String(attempt)) });
