@@ -15,6 +15,7 @@ import { NodeDiskFile } from "../../../../engine/io/system/disk_node_file.ts";
 import { ResponsePlan } from "../../../../engine/server/kafka/fetch/response_plan.ts";
 import { SENDABLE_RANGES } from "../../../../engine/storage/read/verify_range.ts";
 import { TailedFile } from "../../../../engine/storage/segment/segment_file.ts";
+import type { SegmentFile } from "../../../../engine/storage/segment/segment_file.ts";
 import { FADVISE_DONTNEED } from "../../../../native/native.ts";
 import { batchOf, codecs, native, startTestBroker, until } from "../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../support/broker/harness.ts";
@@ -247,6 +248,50 @@ describe.skipIf(!native.capabilities.threads)("40 MB", () => {
   const bytesOf = (calls: readonly (readonly [number, number, unknown])[]) =>
     calls.reduce((sum, [, length]) => sum + length, 0);
 
+  /**
+   * A kernel that reclaims ahead of need evicts single pages at any time, and the broker then rightly verifies again.
+   * This hides those evictions from it. What it has not verified from now on stays as cold as it really is.
+   */
+  function keepVerifiedPages({ path: kept, verified }: SegmentFile): Disposable {
+    const spies = new DisposableStack();
+    const { add } = verified;
+    let keptTo = 0;
+    spies.use(spyOn(verified, "add")).mockImplementation((start, end, ...rest) => {
+      keptTo = Math.max(keptTo, end);
+      add.call(verified, start, end, ...rest);
+    });
+    const keptOf = (file: NodeDiskFile, position: number, length: number) =>
+      file.path === kept ? Math.max(0, Math.min(length, keptTo - position)) : 0;
+    const files = NodeDiskFile.prototype;
+    const { hasEvicted, isResident, readCached } = files;
+    spies.use(spyOn(files, "isResident")).mockImplementation(function (this: NodeDiskFile, position, length) {
+      const count = keptOf(this, position, length);
+      return isResident.call(this, position + count, length - count);
+    });
+    spies.use(spyOn(files, "hasEvicted")).mockImplementation(function (
+      this: NodeDiskFile,
+      position,
+      length,
+      start,
+      end,
+    ) {
+      const count = keptOf(this, position, length);
+      const from = start + keptOf(this, start, end - start);
+      return count < length && hasEvicted.call(this, position + count, length - count, from, end);
+    });
+    spies.use(spyOn(files, "readCached")).mockImplementation(function (
+      this: NodeDiskFile,
+      target,
+      at,
+      length,
+      position,
+    ) {
+      if (keptOf(this, position, length) > 0) return this.read(target, at, length, position);
+      return readCached.call(this, target, at, length, position);
+    });
+    return spies;
+  }
+
   test("that never left the page cache are not read, in any segment or an hour later", async () => {
     await moveToMemory();
     const configs = [{ name: "segment.bytes", value: "15000000", configOperation: 0 }];
@@ -268,13 +313,17 @@ describe.skipIf(!native.capabilities.threads)("40 MB", () => {
 
   test("on the disk are verified once for two consumers, and ahead of the first", async () => {
     await fill(100_000, 400);
-    await evict(false);
+    const { file } = partition().log.readableSegments[0]!;
+    const { verified } = file;
+    // Opening the file would end its watch, and what is verified without one is trusted for only a second.
+    await evictBy(file.borrow(), false).finally(() => file.giveBack());
+    using _kept = keepVerifiedPages(file);
     using reads = spyOn(TailedFile.prototype, "readLater");
     const { values } = await consume(0, 20);
-    const { verified } = partition().log.readableSegments[0]!.file;
     await until(() => verified.covers(0, 5_000_000), "it has read ahead");
     expect(bytesOf(reads.mock.calls)).toBeLessThan(10_000_000);
     expect([...values, ...(await consume(20, 400)).values]).toEqual(labels(0, 400));
+    using _ = later(() => 3_600_000);
     expect((await consume(0, 400)).values).toEqual(labels(0, 400));
     expect(bytesOf(reads.mock.calls)).toBeLessThan(48_000_000);
   });
