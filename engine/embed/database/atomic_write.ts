@@ -99,7 +99,7 @@ export class AtomicBuilder implements AtomicWrite {
       };
       if (this.#sink === null) return this.#commit(write, options);
       return this.#sink
-        .write(write, this.#jobs, (whole) => this.#commit(whole, options))
+        .write(write, this.#jobs, (whole) => this.#commit(whole, options), options.signal)
         .then(({ addresses }) => addresses);
     });
   }

@@ -2,10 +2,13 @@
 import { UsageError } from "../../../core/model/errors.ts";
 import type { RecordInput } from "../../../core/model/records.ts";
 import { ConflictError } from "../../../database/conflict_error.ts";
+import { untilAborted } from "../../../io/async/wait.ts";
+import { keepingAlive } from "../../../io/keep_alive.ts";
 import type { JobOptions, RecordAddress } from "../api.ts";
 import { millisecondsOf, requireAtMostOne, requireCount } from "../arguments.ts";
 import type { PlacedRecord, PlannedWrite } from "../backend.ts";
 import { encodeRecord, encodeText } from "../record_format.ts";
+import { liveSignal } from "../session.ts";
 import { joined, writeOf } from "./queue_topics.ts";
 import type { QueueCodec, QueueTopics } from "./queue_topics.ts";
 import {
@@ -34,6 +37,8 @@ export interface PlannedJob {
   /** Null if it is due now. */
   readonly dueMs: number | null;
   readonly records: readonly PlacedRecord[];
+  /** Begins its delay anew. Only a job whose delay must wait for the broker's time has it. */
+  readonly replan?: () => PlannedJob;
 }
 
 export type Submit = (write: PlannedWrite) => Promise<RecordAddress[]>;
@@ -56,6 +61,15 @@ export function encodeNewJob({ codec }: QueueCodec, value: unknown, headers: Job
 export function planJob(queue: QueueCodec, value: unknown, options: JobOptions): PlannedJob {
   const { topics } = queue;
   const input = encodeNewJob(queue, value, options.headers);
+  const job = placeJob(topics, input, options);
+  const { delay } = options;
+  // Behind a held job, it would otherwise be due before one with the same delay.
+  if (delay === undefined || delay === 0 || (!topics.clock.hasStepped && topics.held.isEmpty)) return job;
+  const same = options.id === undefined ? { delay } : { delay, id: options.id };
+  return { ...job, replan: () => placeJob(topics, input, same) };
+}
+
+function placeJob(topics: QueueTopics, input: RecordInput, options: JobOptions): PlannedJob {
   const dueMs = dueTimeOf(topics, options);
   if (dueMs === null && options.id === undefined) {
     return { topics, id: null, idKey: null, dueMs, records: [topics.enqueue(input)] };
@@ -88,9 +102,36 @@ function dueTimeOf({ clock }: QueueTopics, options: JobOptions): number | null {
 
 /**
  * Writes `base` with the jobs whose IDs are new. Resolves to the addresses of the records of `base`, and the IDs of all
- * jobs. The first attempt is submitted before this returns, so that it keeps its place in the call order.
+ * jobs. The first attempt is submitted before this returns, so that it keeps its place in the call order. If it has to
+ * ask a broker for the time, it keeps its place only among the adds of its queues.
  */
-export async function writeWithJobs(base: PlannedWrite, all: readonly PlannedJob[], submit: Submit) {
+export async function writeWithJobs(
+  base: PlannedWrite,
+  all: readonly PlannedJob[],
+  submit: Submit,
+  signal?: AbortSignal,
+) {
+  if (all.every(({ replan, topics }) => replan === undefined && topics.held.isEmpty))
+    return writeNow(base, all, submit);
+  liveSignal(signal);
+  const queues = [...new Set(all.map(({ topics }) => topics))];
+  const waits = queues
+    .flatMap(({ clock, held }) => [clock.hasStepped ? clock.sync() : null, held.released])
+    .filter((wait) => wait instanceof Promise);
+  const write = () =>
+    writeNow(
+      base,
+      all.map((job) => job.replan?.() ?? job),
+      submit,
+    );
+  if (waits.length === 0) return write();
+  const ready = keepingAlive(untilAborted(Promise.all(waits), signal)).catch(queues[0]!.session.rethrow);
+  const written = ready.then(write);
+  for (const { held } of queues) held.holdUntil(ready);
+  return written;
+}
+
+async function writeNow(base: PlannedWrite, all: readonly PlannedJob[], submit: Submit) {
   for (let jobs = withoutRepeats(all); ;) {
     const named = jobs.filter(({ idKey }) => idKey !== null);
     const own = writeOf(

@@ -111,6 +111,7 @@ export class JobRun {
       return;
     }
     const next: RecordInput = withOwnHeaders(record, this.id, this.attempt + 1);
+    if (topics.clock.hasStepped) await topics.clock.sync();
     const dueMs = Math.min(topics.clock.latestMs + delayMs, TIME_MS_MAX);
     // Also without a delay, because only the state topic takes records on a nearly full disk.
     await this.outcome.settle(writeOf([delayed(topics, next, dueMs)]));

@@ -129,7 +129,7 @@ export class QueueHandle implements Api.Queue<unknown> {
   }
 
   add(value: unknown, options: Api.JobOptions & Api.SignalOption = NO_OPTIONS): Promise<string> {
-    if (options !== NO_OPTIONS) return this.#addWith(value, options);
+    if (options !== NO_OPTIONS || !this.#topics.held.isEmpty) return this.#addWith(value, options);
     const plan = (): PlannedWrite => writeOf(planJob(this.#queue, value, options).records);
     return this.#topics.session.write(plan, undefined).then(idOfFirst);
   }
@@ -187,10 +187,12 @@ export class QueueHandle implements Api.Queue<unknown> {
   repeat(name: string, value: unknown, options: Api.RepeatOptions): Promise<void> {
     const set = async (): Promise<void> => {
       requireId("the name", name);
-      const atMs = this.#topics.clock.latestMs;
-      const job = { ...encodeNewJob(this.#queue, value, options?.headers), atMs };
+      const input = encodeNewJob(this.#queue, value, options?.headers);
+      const { clock } = this.#topics;
+      if (clock.hasStepped) await clock.sync();
+      const atMs = clock.latestMs;
       const schedule = scheduleOf(name, options ?? NO_OPTIONS, atMs);
-      await setRepeating(this.#topics, name, { ...job, schedule }, options.signal);
+      await setRepeating(this.#topics, name, { ...input, atMs, schedule }, options.signal);
     };
     return this.#run(set, options, REPEAT_OPTIONS);
   }
@@ -213,7 +215,7 @@ export class QueueHandle implements Api.Queue<unknown> {
   }
 
   async #addAll(jobs: readonly PlannedJob[], { signal }: Api.SignalOption): Promise<string[]> {
-    return (await writeWithJobs(writeOf([]), jobs, (write) => this.#topics.write(write, signal))).ids;
+    return (await writeWithJobs(writeOf([]), jobs, (write) => this.#topics.write(write, signal), signal)).ids;
   }
 
   /** Unlike `Session.run`, it does not make `close` wait: these are several steps, of which the next fails after it. */
