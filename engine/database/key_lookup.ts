@@ -67,7 +67,7 @@ export function requireLastOffset<Target extends Named>(
   }
 }
 
-export function spreadKey(key: SearchKey, holders: readonly KeyHolder[], problem: string): UsageError {
+export function spreadKey(key: SearchKey, holders: readonly Pick<KeyHolder, "target">[], problem: string): UsageError {
   const where = holders.map(({ target }) => target.name).join(" and ");
   return new UsageError(`key ${quoted(key)} is in ${where}, so ${problem}: name a partition`);
 }

@@ -1,3 +1,5 @@
+import { erasureIdOf } from "../cluster/metadata/configs/topic_configs.ts";
+import type { MetadataImage } from "../cluster/metadata/image.ts";
 import { ErrorCode } from "../core/model/error_code.ts";
 import { KafkaError, UsageError } from "../core/model/errors.ts";
 import type { TakeField } from "../core/model/records.ts";
@@ -7,6 +9,7 @@ import { ignore, within } from "../io/async/wait.ts";
 import type { Soon } from "../io/disk.ts";
 import { keepingAlive } from "../io/keep_alive.ts";
 import { scans } from "../io/scans.ts";
+import type { Role } from "../storage/read/log_cursor.ts";
 import { LogReader } from "./reader/log_reader.ts";
 import type { Machine } from "./machine.ts";
 import { indexPaths } from "./keys/index_files.ts";
@@ -25,6 +28,7 @@ export interface PartitionContext {
   readonly lifetime: Lifetime;
   /** The coordinator aborts any transaction within this time. */
   readonly transactionMsMax: number;
+  readonly image: () => MetadataImage;
 }
 
 /** A partition as all Database handles of this process share it. */
@@ -46,6 +50,15 @@ export class OpenPartition<Source extends SourcePartition = SourcePartition> imp
 
   get name(): string {
     return `${this.partition.topic}-${this.partition.index}`;
+  }
+
+  get erasureId(): string | null {
+    return erasureIdOf(this.#context.image(), this.partition.topicId);
+  }
+
+  /** Another process's log does not tell. */
+  get mayBeCompacted(): boolean {
+    return true;
   }
 
   /** Created at its first use. Null while its files are being deleted. */
@@ -86,12 +99,12 @@ export class OpenPartition<Source extends SourcePartition = SourcePartition> imp
     return this.#dropping;
   }
 
-  newReader(closed: AbortSignal): LogReader {
+  newReader(closed: AbortSignal, role: Role = "leader"): LogReader {
     const copy: TakeField = (bytes, start, end) => scans().copyOf(bytes, start, end);
     const requireOpen = (): void => {
       if (closed.aborted) throw closedError();
     };
-    return new LogReader({ ...this.machine, source: this.partition, copy, closed, requireOpen });
+    return new LogReader({ ...this.machine, source: this.partition, role, copy, closed, requireOpen });
   }
 
   /** Each read begins with this, so that it sees what another process has committed. */

@@ -1,4 +1,5 @@
 import { assert } from "../core/base/assert.ts";
+import { isCompacted } from "../core/config/log_config.ts";
 import { ignore } from "../io/async/wait.ts";
 import type { KeyIndex } from "./keys/key_index.ts";
 import type { Partition } from "../storage/partition/partition.ts";
@@ -22,6 +23,11 @@ export class OwnedPartition extends OpenPartition<Partition> {
     if (partition.isFollowing || partition.leadership !== null) {
       this.closeListeners.add(partition.wait({ onProgress: () => this.#followChanges() }));
     }
+  }
+
+  override get mayBeCompacted(): boolean {
+    const { compaction, config } = this.partition.log;
+    return isCompacted(config) || compaction.reachedOffset > 0;
   }
 
   override get index(): KeyIndex | null {

@@ -6,6 +6,7 @@ import { KafkaError } from "../core/model/errors.ts";
 import { Lifetime } from "../io/async/lifetime.ts";
 import { within } from "../io/async/wait.ts";
 import type { Cancel } from "../io/clock.ts";
+import type { Soon } from "../io/disk.ts";
 import { keepingAlive } from "../io/keep_alive.ts";
 import { Coordinators } from "../server/kafka/coordinators.ts";
 import { DeletedKeys } from "../storage/log/deleted_keys.ts";
@@ -16,6 +17,7 @@ import type { Partition } from "../storage/partition/partition.ts";
 import type { Machine } from "./machine.ts";
 import { servedPartition } from "./topics.ts";
 import type { Engine } from "./engine.ts";
+import { Eraser } from "./erasure/eraser.ts";
 import type { PartitionContext } from "./open_partition.ts";
 import { OwnedPartition } from "./owned_partition.ts";
 import { Reclaimer } from "./space/reclaimer.ts";
@@ -30,6 +32,7 @@ export class SharedEngine implements Engine {
   readonly coordinators: Coordinators;
   readonly writer: Writer;
   readonly reclaimer: Reclaimer;
+  readonly eraser: Eraser;
   readonly #context: PartitionContext;
   readonly #partitions = new Map<Partition, OwnedPartition>();
   #users = 0;
@@ -57,9 +60,10 @@ export class SharedEngine implements Engine {
     store.deletionGuard = this.writer;
     const checkMs = config.number("transaction.abort.timed.out.transaction.cleanup.interval.ms");
     const transactionMsMax = config.number("transaction.max.timeout.ms") + 2 * checkMs;
-    this.#context = { machine, transactionMsMax, lifetime: new Lifetime(machine.clock) };
+    this.#context = { machine, transactionMsMax, lifetime: new Lifetime(machine.clock), image: () => store.image };
     this.#context.lifetime.onStop(store.onImage(() => this.#forgetDeleted()));
     this.reclaimer = new Reclaimer(store, machine.logger, this.#context.lifetime, this.#partitions);
+    this.eraser = new Eraser(this, machine.logger);
   }
 
   get image(): MetadataImage {
@@ -94,13 +98,15 @@ export class SharedEngine implements Engine {
     return partitions.map((partition) => this.open(partition));
   }
 
+  /** As a broker opens it, or as a program does if one has the directory open. */
+  openReplica(topic: TopicImage, partition: Partition): Soon<OwnedPartition> {
+    if (this.#partitions.has(partition) || !this.isEmbedded) return this.open(partition);
+    return this.openTopic(topic).then(() => this.open(partition));
+  }
+
   /** Whether a program has the directory open as a database, and not only a broker. */
   get isEmbedded(): boolean {
     return this.reclaimer.isRunning;
-  }
-
-  has(partition: Partition): boolean {
-    return this.#partitions.has(partition);
   }
 
   /**
@@ -168,9 +174,10 @@ export class SharedEngine implements Engine {
     this.#context.lifetime.stop();
     try {
       await pending;
+      const erasing = this.eraser.stop();
       await this.writer.close();
       await this.#context.lifetime.idle();
-      await Promise.all(Array.from(this.#partitions.values(), (partition) => partition.close()));
+      await Promise.all([erasing, ...Array.from(this.#partitions.values(), (partition) => partition.close())]);
     } finally {
       this.store.deletionGuard = null;
       this.coordinators.stop();

@@ -12,7 +12,7 @@ export type {
   RecordAddress, Topic, TopicAppendOptions, TopicOptions, TopicPosition, TopicReadOptions, TopicRecord, ValueCodec,
   KeysOptions, PositionResetOptions, CheckOptions, TopicEntry, ConnectOptions, Connection, ConnectionTopic,
   Backoff, DeadJob, Job, JobOptions, NewJob, Queue, QueueCounts, QueueOptions, QueueWorker, RepeatOptions,
-  RepeatingJob, WorkOptions,
+  RepeatingJob, WorkOptions, Erasable, EraseOptions, ExpireOptions, PurgeOptions, PurgeRemainder, PurgeResult,
 } from "./database/api.ts";
 export { checkDatabase, recoverDatabase, restoreDatabase } from "./repair_database.ts";
 export type {

@@ -3,16 +3,12 @@ import { AlterOperation } from "../cluster/metadata/plans/plan_configs.ts";
 import { ownTopicConfigs } from "../cluster/metadata/configs/topic_configs.ts";
 import { ConfigResourceType } from "../cluster/metadata/image.ts";
 import { SCHEMAS_CONFIGS, isRegistryTopic } from "../cluster/metadata/registry_topic.ts";
-import { incrementalAlterConfigs } from "../cluster/store/metadata_changes.ts";
+import { alterOnOwnBehalf } from "../cluster/store/metadata_changes.ts";
 import type { Store } from "../cluster/store/store.ts";
 import { REGISTRY_MANAGED_CONFIG } from "../core/config/registry_configs.ts";
 import { ErrorCode } from "../core/model/error_code.ts";
 import { KafkaError } from "../core/model/errors.ts";
 import { SCHEMAS_TOPIC } from "../core/model/topic_name.ts";
-import {
-  incrementalAlterConfigsRequest,
-  incrementalAlterConfigsResponse,
-} from "../core/wire/api/44_incremental_alter_configs.ts";
 import type { InternalTopic } from "../server/coordinators/runtime/internal_topic.ts";
 import { LogDamaged } from "../storage/log/verdict.ts";
 
@@ -72,15 +68,9 @@ export async function takeOver(store: Store): Promise<void> {
     );
   }
   const configs = REQUIRED_CONFIGS.map((config) => ({ ...config, configOperation: AlterOperation.SET }));
-  const resources = [{ resourceType: ConfigResourceType.TOPIC, resourceName: SCHEMAS_TOPIC, configs }];
-  const call = { request: incrementalAlterConfigsRequest, response: incrementalAlterConfigsResponse };
-  const [result] =
-    store.controller === null
-      ? await incrementalAlterConfigs(store, resources, { validateOnly: false })
-      : (await store.controller.call(call, { resources, validateOnly: false })).responses;
-  if (result!.errorCode === ErrorCode.NONE) return;
-  throw new KafkaError(
-    result!.errorCode as ErrorCode,
-    `${SCHEMAS_TOPIC} cannot be taken over: ${result!.errorMessage}`,
-  );
+  const resource = { resourceType: ConfigResourceType.TOPIC, resourceName: SCHEMAS_TOPIC, configs };
+  const { errorCode, errorMessage } = await alterOnOwnBehalf(store, resource);
+  if (errorCode !== ErrorCode.NONE) {
+    throw new KafkaError(errorCode, `${SCHEMAS_TOPIC} cannot be taken over: ${errorMessage}`);
+  }
 }

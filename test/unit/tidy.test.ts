@@ -12,6 +12,7 @@ const LAYERS = [
   "core/base", "core/model", "core/config", "core/wire",
   "native",
   "io", "io/crypto", "io/pki", "io/codecs", "io/system", "io/objects", "io/reactor", "io/bun", "io/nodejs", "io/runtime",
+  "storage/erasure",
   "storage/segment", "storage/producers", "storage/log", "storage/read", "storage/journal", "storage/cleaner",
   "storage/scrub", "storage/directory", "storage/partition",
   "cluster/client", "cluster/raft", "cluster/metadata", "cluster/quorum", "cluster/controller", "cluster/replication",

@@ -1,3 +1,7 @@
+import {
+  incrementalAlterConfigsRequest,
+  incrementalAlterConfigsResponse,
+} from "../../core/wire/api/44_incremental_alter_configs.ts";
 import type { DescribeRequest, DescribedResource } from "../metadata/configs/describe_configs.ts";
 import { describeResource } from "../metadata/configs/describe_configs.ts";
 import type { MetadataImage } from "../metadata/image.ts";
@@ -67,6 +71,14 @@ export function incrementalAlterConfigs(
   how: Validation,
 ): Promise<readonly AlteredResource[]> {
   return metadata.change((context) => planIncrementalAlterConfigs(context, resources), how);
+}
+
+/** For a change that this broker needs, whoever the controller is. */
+export async function alterOnOwnBehalf(metadata: MetadataAccess, resource: IncrementalAlteration): Promise<Outcome> {
+  const request = { resources: [resource], validateOnly: false };
+  if (metadata.controller === null) return (await incrementalAlterConfigs(metadata, [resource], request))[0]!;
+  const call = { request: incrementalAlterConfigsRequest, response: incrementalAlterConfigsResponse };
+  return (await metadata.controller.call(call, request)).responses[0] as Outcome;
 }
 
 export function alterConfigs(

@@ -4,6 +4,7 @@ import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
 import { keepingAlive } from "../../io/keep_alive.ts";
 import type { LogDirectories } from "../../storage/directory/log_directories.ts";
+import type { CleaningPace } from "../../storage/cleaner/clean_pace.ts";
 import type { Log } from "../../storage/log/log.ts";
 import type { DirectoryFigures } from "../../storage/directory/log_directory.ts";
 import type { MetadataImage, TopicImage } from "../metadata/image.ts";
@@ -299,6 +300,11 @@ export class Store implements MetadataAccess {
   /** See LogCleaner.trimFront. */
   trimFront(log: Log): Promise<boolean> {
     return this.#parts.directory.trimFront(log);
+  }
+
+  /** See LogCleaner.rewrite. */
+  rewrite(log: Log, work: (pace: CleaningPace) => Promise<void>): Promise<boolean> {
+    return this.#parts.directory.rewrite(log, work);
   }
 
   /** After files were removed: records are accepted again without waiting for the next periodic check. */

@@ -18,6 +18,7 @@ export const PROBLEM_LEVELS = {
   certificate_expires_soon: "warn",
   certificate_unfit_for_peers: "warn",
   compaction_stopped: "warn",
+  erasure_delayed: "warn",
   dead_letters_wait: "warn",
   remote_copy_failed: "warn",
   remote_read_only: "warn",

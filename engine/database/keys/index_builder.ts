@@ -1,14 +1,26 @@
 import { crcOf, lastOffsetOf } from "../../core/model/record_batch.ts";
 import { ignore } from "../../io/async/wait.ts";
+import type { ErasureNote } from "../../storage/erasure/erasure_record.ts";
 import type { LogReader } from "../reader/log_reader.ts";
 import type { Machine } from "../machine.ts";
 import type { SourcePartition } from "../source_partition.ts";
-import type { Checkpoint, IndexFiles } from "./index_files.ts";
+import type { BatchMark, Checkpoint, IndexFiles } from "./index_files.ts";
 import { IndexState } from "./index_state.ts";
+import { ERASURE_ENTRIES, noteOfEntry } from "./own_entries.ts";
+import { CorruptIndex } from "./runs/run_store.ts";
+import { storedPages } from "./stored_pages.ts";
 
 const NO_CHECKPOINT: Checkpoint = { runs: [], lastBatch: null };
 /** Merges and the program get a turn after each read. */
 const READ_BYTES = 256 << 10;
+
+export interface IndexHost {
+  readonly partition: SourcePartition;
+  readonly machine: Machine;
+  /** See ErasureNote. */
+  readonly erasureId: string | null;
+  readonly mayBeCompacted: boolean;
+}
 
 /**
  * Keeps an IndexState level with the committed records of a partition: loads or builds it, follows the log, and
@@ -19,6 +31,7 @@ const READ_BYTES = 256 << 10;
  *  B2  one task at a time adds to a state
  */
 export class IndexBuilder {
+  readonly #host: IndexHost;
   readonly #partition: SourcePartition;
   readonly #reader: LogReader;
   readonly #machine: Machine;
@@ -34,9 +47,12 @@ export class IndexBuilder {
   /** The log's `settledSwapCount` when the latest build began. A stored state predates all swaps. */
   #builtAfterSwaps = 0;
   #discarding: Promise<unknown> = Promise.resolve();
+  /** The purge corrects the positions of the records that it moves. */
+  #isPurging = false;
   #isClosed = false;
 
-  constructor(partition: SourcePartition, reader: LogReader, machine: Machine, files: IndexFiles) {
+  constructor(host: IndexHost, reader: LogReader, files: IndexFiles) {
+    const { machine, partition } = (this.#host = host);
     this.#partition = partition;
     this.#reader = reader;
     this.#machine = machine;
@@ -56,7 +72,7 @@ export class IndexBuilder {
 
   /** Builds a new state while the current one serves lookups. Never rejects. */
   async rebuild(): Promise<void> {
-    if (this.#hasRebuildFailed || this.#isClosed) return;
+    if (this.#hasRebuildFailed || this.#isClosed || this.#isPurging) return;
     await (this.#rebuilding ??= this.#rebuild().finally(() => (this.#rebuilding = null)));
   }
 
@@ -68,6 +84,24 @@ export class IndexBuilder {
     if (this.#state !== null && this.#builtAfterSwaps < this.#partition.log.compaction.settledSwapCount) {
       this.#hasRebuildFailed = false;
       await this.rebuild();
+    }
+  }
+
+  /** Runs `purge` on a state that has caught up. It resolves to the number of its swaps, once that state has them. */
+  async whilePurging(purge: (state: IndexState) => Promise<number>): Promise<void> {
+    await this.followCompaction();
+    this.#isPurging = true;
+    try {
+      await this.#rebuilding;
+      await this.#catchingUp;
+      await this.catchUp();
+      const state = this.#state!;
+      const swapCount = await purge(state);
+      if (state !== this.#state) return;
+      this.#builtAfterSwaps += swapCount;
+      if (swapCount > 0 && state.lastBatch !== null) state.remark(await this.#markAt(state.lastBatch.lastOffset));
+    } finally {
+      this.#isPurging = false;
     }
   }
 
@@ -108,15 +142,24 @@ export class IndexBuilder {
     const { lastStableOffset, log } = this.#partition;
     if (lastBatch === null || lastBatch.lastOffset < log.logStartOffset) return false;
     if (lastBatch.lastOffset >= lastStableOffset) return false;
-    for await (const { bytes } of this.#reader.batches({ from: lastBatch.lastOffset, maxBytes: 1 }, false)) {
-      return lastOffsetOf(bytes, 0) === lastBatch.lastOffset && crcOf(bytes, 0) === lastBatch.crc;
+    const found = await this.#markAt(lastBatch.lastOffset);
+    return found?.lastOffset === lastBatch.lastOffset && found.crc === lastBatch.crc;
+  }
+
+  async #markAt(from: number): Promise<BatchMark | null> {
+    const options = { from, maxBytes: 1, isolation: "uncommitted", onOutOfRange: "earliest" } as const;
+    for await (const { bytes } of this.#reader.batches(options, false)) {
+      return { lastOffset: lastOffsetOf(bytes, 0), crc: crcOf(bytes, 0) };
     }
-    return false;
+    return null;
   }
 
   /** Resolves to false if `state` is unusable because compaction has overtaken it. */
-  async #feed(state: IndexState, rejectsGaps: boolean): Promise<boolean> {
+  async #feed(state: IndexState, hasBeenCurrent: boolean): Promise<boolean> {
     const { lastStableOffset, log } = this.#partition;
+    if (state.ledger.needsLoad && !(await this.#loadLedger(state))) return false;
+    // A purge on another replica leaves gaps too, but keeps what the index needs.
+    const rejectsGaps = hasBeenCurrent && (state.ledger.id === null || this.#host.mayBeCompacted);
     const from = Math.max(state.endOffset, log.logStartOffset);
     state.skipTo(from);
     if (from < lastStableOffset) {
@@ -129,6 +172,26 @@ export class IndexBuilder {
       if (rejectsGaps && Math.max(state.endOffset, log.logStartOffset) < lastStableOffset) return false;
     }
     state.endOffset = Math.max(state.endOffset, lastStableOffset);
+    return true;
+  }
+
+  /** Resolves to false if the state is corrupt. */
+  async #loadLedger(state: IndexState): Promise<boolean> {
+    const found: [ErasureNote, number][] = [];
+    try {
+      for await (const entries of storedPages(state, ERASURE_ENTRIES, this.#machine.clock)) {
+        for (const [key, { timestamp }] of entries) found.push([noteOfEntry(key), timestamp]);
+      }
+    } catch (error) {
+      if (error instanceof CorruptIndex) return false;
+      throw error;
+    }
+    state.ledger.load(found);
+    // It removes the files that a crash has left, which may have erased keys.
+    state.runs.save();
+    const { logStartOffset, readableSegments } = this.#partition.log;
+    // The last run may have deleted an erasure, and ended before its purge.
+    if ((readableSegments[0]?.baseOffset ?? Infinity) < logStartOffset) state.ledger.dueSinceMs = -Infinity;
     return true;
   }
 
@@ -160,6 +223,7 @@ export class IndexBuilder {
 
   #stateOf(checkpoint: Checkpoint): IndexState {
     if (checkpoint === NO_CHECKPOINT) this.#builtAfterSwaps = this.#partition.log.compaction.settledSwapCount;
-    return new IndexState({ partition: this.#partition, files: this.#files, clock: this.#machine.clock }, checkpoint);
+    const parts = { partition: this.#partition, files: this.#files, clock: this.#machine.clock };
+    return new IndexState(parts, checkpoint, () => this.#host.erasureId);
   }
 }

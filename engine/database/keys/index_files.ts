@@ -20,7 +20,7 @@ import type { RunSummary } from "./runs/run.ts";
 import { CorruptIndex, FileStore, MemoryStore } from "./runs/run_store.ts";
 import type { RunStore } from "./runs/run_store.ts";
 
-const FORMAT = 2;
+const FORMAT = 3;
 const CRC_BYTES = 4;
 /** In format 1 this file holds the whole index. */
 const MANIFEST_BYTES_MAX = 1 << 20;
@@ -56,6 +56,7 @@ export class IndexFiles {
   #saved: readonly string[] = [];
   #wanted: Checkpoint | null = null;
   #saving: Promise<void> | null = null;
+  #hasFailed = false;
 
   constructor(partition: SourcePartition, machine: Machine, isOwner: boolean) {
     this.reads = new QuickReads(partition.log.disk, machine.clock);
@@ -120,6 +121,14 @@ export class IndexFiles {
     await this.#saving;
   }
 
+  /** Whether a file that the index no longer needs is left after the running save. */
+  async hasUnused(): Promise<boolean> {
+    await this.#saving;
+    const open = new Set(Array.from(this.#open, ({ path }) => path));
+    const stale = this.#saved.filter((path) => path !== this.#manifestPath && !open.has(path));
+    return stale.length > 0 || this.#hasFailed;
+  }
+
   warn(message: string, { message: reason }: Error): void {
     const { index: partition, isGone, topic } = this.#partition;
     if (!isGone) this.#machine.logger.warn(message, { topic, partition, reason });
@@ -128,9 +137,11 @@ export class IndexFiles {
   async #saveWanted(): Promise<void> {
     for (let wanted = this.#wanted; wanted !== null; wanted = this.#wanted) {
       this.#wanted = null;
+      this.#hasFailed = false;
       for (const step of [() => this.#writeManifest(wanted), () => this.#removeUnused()]) {
         await step().catch((error: unknown) => {
           if (!(error instanceof DiskFault)) throw error;
+          this.#hasFailed = true;
           if (this.#wanted === null) this.warn("a key index could not be saved: the next start takes longer", error);
         });
       }

@@ -53,8 +53,9 @@ export interface KeyRange {
 
 /** The first key after all that have this prefix, or null if there is none. */
 export function prefixEnd(prefix: BinaryKey): BinaryKey | null {
-  // UTF-8 never uses the byte 0xff, so the last byte of a prefix has a successor.
-  return prefix === "" ? null : prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1);
+  let last = prefix.length - 1;
+  while (prefix[last] === "\xff") last--;
+  return last < 0 ? null : prefix.slice(0, last) + String.fromCharCode(prefix.charCodeAt(last) + 1);
 }
 
 export type LatestOfKey = readonly [key: BinaryKey, location: RecordLocation];

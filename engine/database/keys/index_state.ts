@@ -2,16 +2,27 @@ import { batchesIn } from "../../core/model/batch_run.ts";
 import type { BatchSpan } from "../../core/model/batch_run.ts";
 import type { Codecs } from "../../core/model/compression.ts";
 import * as batch from "../../core/model/record_batch.ts";
+import type { StoredRecord } from "../../core/model/records.ts";
 import { scans } from "../../io/scans.ts";
+import { latin1Of } from "../../io/text_bytes.ts";
+import { COMPANION_MARK, EXPIRY, companionKey, expiryOf, streamOf } from "../../storage/erasure/companions.ts";
+import {
+  PARTIAL_ERASURE_KEY,
+  isErasureRecord,
+  isInternalRecord,
+  noteOf,
+} from "../../storage/erasure/erasure_record.ts";
 import type { FileRange } from "../../storage/segment/read_plan.ts";
 import type { BatchRun } from "../../storage/read/log_cursor.ts";
+import { ErasureLedger } from "./erasure_ledger.ts";
 import type { BatchMark, Checkpoint } from "./index_files.ts";
-import type { HistoryQuery, IndexPart, KeyRange, SearchKey } from "./index_part.ts";
+import type { BinaryKey, HistoryQuery, IndexPart, KeyRange, SearchKey } from "./index_part.ts";
 import { KeyCursor } from "./key_cursor.ts";
 import { keyPage } from "./key_pages.ts";
-import type { KeyPage } from "./key_pages.ts";
+import type { KeyFilter, KeyPage } from "./key_pages.ts";
 import { Memtable } from "./memtable.ts";
 import { MEMTABLES } from "./memtable_budget.ts";
+import { ABORTED, OWN_KEYS, dueEntry, erasedEndOf, erasureEntry } from "./own_entries.ts";
 import type { RecordLocation } from "./record_location.ts";
 import { RunList } from "./run_list.ts";
 import type { IndexParts } from "./run_list.ts";
@@ -34,6 +45,7 @@ export interface HistoryPage {
 /** One build of a key index, as an LSM tree: all committed records of a partition below `endOffset`. */
 export class IndexState {
   readonly runs: RunList;
+  readonly ledger: ErasureLedger;
   endOffset: number;
   readonly #vacant = new VacantRanges();
   #memtable = new Memtable();
@@ -42,7 +54,8 @@ export class IndexState {
   /** An error has interrupted a batch, so `#lastBatch` does not describe the memtable. */
   #isInsideBatch = false;
 
-  constructor(parts: IndexParts, checkpoint: Checkpoint) {
+  constructor(parts: IndexParts, checkpoint: Checkpoint, erasureId: () => string | null) {
+    this.ledger = new ErasureLedger(erasureId, checkpoint.lastBatch !== null);
     this.runs = new RunList(parts, checkpoint);
     this.#lastBatch = checkpoint.lastBatch;
     this.endOffset = (checkpoint.lastBatch?.lastOffset ?? -1) + 1;
@@ -52,10 +65,20 @@ export class IndexState {
     const { runs } = this.runs;
     let found = this.#memtable.latest(key);
     for (let at = runs.length - 1; found === null && at >= 0; at--) found = runs[at]!.latest(key);
-    return found;
+    return found === null || found.offset < this.erasedEndOf(key.binary) ? null : found;
+  }
+
+  erasedEndOf(key: BinaryKey): number {
+    return erasedEndOf(this.ledger.pending, key);
   }
 
   history(query: HistoryQuery): HistoryPage {
+    const from = this.erasedEndOf(query.key.binary);
+    return this.storedHistory(from > query.from ? { ...query, from } : query);
+  }
+
+  /** Includes erased records. */
+  storedHistory(query: HistoryQuery): HistoryPage {
     const locations: RecordLocation[] = [];
     for (const part of query.isReverse ? this.#parts.reverse() : this.#parts) {
       if (locations.length < query.count) part.history(query, locations);
@@ -64,13 +87,31 @@ export class IndexState {
   }
 
   keys(range: KeyRange, count: number, logStartOffset: number): KeyPage {
-    const searched = this.#vacant.narrow(range);
+    const searched = this.#vacant.narrow(range.to === null ? { ...range, to: OWN_KEYS } : range);
     if (searched === null) return { entries: [], rest: null };
-    const { entries, rest } = keyPage(this.#parts, searched, count, logStartOffset);
+    const exists: KeyFilter = (key, { isTombstone, offset }) =>
+      !isTombstone && offset >= logStartOffset && !key.includes(COMPANION_MARK) && offset >= this.erasedEndOf(key);
+    const { entries, rest } = this.storedKeys(searched, count, exists);
     if (entries.length === 0 && rest !== null) {
       this.#vacant.add(range.isReverse ? { from: rest.to!, to: range.to } : { from: range.from, to: rest.from });
     }
     return { entries, rest };
+  }
+
+  /** Includes the index's own entries. */
+  storedKeys(range: KeyRange, count: number, isWanted: KeyFilter = () => true): KeyPage {
+    return keyPage(this.#parts, range, count, isWanted);
+  }
+
+  get lastBatch(): BatchMark | null {
+    return this.#lastBatch;
+  }
+
+  /** A purge may have rewritten the last batch. */
+  remark(mark: BatchMark | null): void {
+    if (mark === null || mark.lastOffset !== this.#lastBatch?.lastOffset) return;
+    this.#lastBatch = mark;
+    this.flushEarly();
   }
 
   flushAtClose(): void {
@@ -89,6 +130,7 @@ export class IndexState {
   /** The log has deleted the records before `offset`, perhaps before they were indexed. */
   skipTo(offset: number): void {
     if (offset <= this.endOffset) return;
+    if (this.ledger.id !== null) this.ledger.dueSinceMs = -Infinity;
     this.endOffset = offset;
     this.runs.forgottenBelow = Math.max(this.runs.forgottenBelow, offset);
     this.runs.maintain();
@@ -108,7 +150,13 @@ export class IndexState {
   }
 
   add({ bytes, next, ranges, spans }: BatchRun, codecs: Codecs): void {
-    for (const span of spans) this.#addBatch(bytes, span, positionOf(span.start, ranges), codecs);
+    let at = 0;
+    for (const span of batchesIn(bytes, 0, bytes.length)) {
+      if (span.start === spans[at]?.start) this.#addBatch(bytes, spans[at++]!, positionOf(span.start, ranges), codecs);
+      else if (batch.baseOffsetOf(bytes, span.start) < next) this.#addAborted(bytes, span, codecs);
+      // What follows has not been verified.
+      if (batch.nextOffsetOf(bytes, span.start) >= next) break;
+    }
     this.endOffset = Math.max(this.endOffset, next);
   }
 
@@ -125,6 +173,10 @@ export class IndexState {
       if (offset < this.endOffset) continue;
       const { recordEnd, recordStart } = cursor;
       const key = text.toString("latin1", cursor.keyStart, cursor.keyEnd);
+      this.endOffset = offset + 1;
+      if (isInternalRecord(record)) this.#addInternal(cursor.whole(record), key);
+      // Anybody can write a record with the key of one of the index's own entries.
+      if (record.key === null || key === PARTIAL_ERASURE_KEY || key.startsWith(OWN_KEYS)) continue;
       if (record.value !== null) this.#vacant.occupy(key);
       this.#memtable.add(key, {
         offset,
@@ -134,8 +186,39 @@ export class IndexState {
         checksum: hasHint ? crc32c(region, recordStart, recordEnd) : 0,
         isTombstone: record.value === null,
       });
-      this.endOffset = offset + 1;
     }
+    this.#passed(bytes, span);
+  }
+
+  #addInternal(record: StoredRecord, key: BinaryKey): void {
+    const note = isErasureRecord(record) ? noteOf(record, record.offset) : null;
+    if (note !== null) {
+      this.#memtable.add(erasureEntry(note), withoutHint(record));
+      this.ledger.add(note, record.timestamp);
+    }
+    const expiry = key === companionKey(streamOf(key), EXPIRY) ? expiryOf(record.value) : null;
+    if (expiry === null) return;
+    this.#memtable.add(dueEntry(expiry.at, key), withoutHint(record));
+    this.ledger.earliestExpiryMs = Math.min(this.ledger.earliestExpiryMs, expiry.at);
+  }
+
+  /** A marker has no records here. */
+  #addAborted(bytes: Uint8Array, span: BatchSpan, codecs: Codecs): void {
+    if ((batch.attributesOf(bytes, span.start) & batch.CONTROL_BIT) !== 0) return;
+    if (batch.nextOffsetOf(bytes, span.start) <= this.endOffset) return;
+    const cursor = new KeyCursor(bytes, span, codecs);
+    this.#isInsideBatch = true;
+    for (let record = cursor.next(); record !== null; record = cursor.next()) {
+      const note = isErasureRecord(record) ? noteOf(cursor.whole(record), record.offset) : null;
+      const key = note !== null && "key" in note ? note.key : latin1Of(cursor.region, cursor.keyStart, cursor.keyEnd);
+      if (record.offset < this.endOffset || record.key === null || key.startsWith(OWN_KEYS)) continue;
+      this.#memtable.add(companionKey(key, ABORTED), withoutHint(record));
+      this.endOffset = record.offset + 1;
+    }
+    this.#passed(bytes, span);
+  }
+
+  #passed(bytes: Uint8Array, span: BatchSpan): void {
     this.#isInsideBatch = false;
     this.#lastBatch = { lastOffset: batch.lastOffsetOf(bytes, span.start), crc: batch.crcOf(bytes, span.start) };
     this.#unsavedBytes += span.end - span.start;
@@ -160,6 +243,10 @@ export class IndexState {
   get #parts(): IndexPart[] {
     return [...this.runs.runs, this.#memtable];
   }
+}
+
+function withoutHint({ offset, timestamp }: StoredRecord): RecordLocation {
+  return { offset, timestamp, position: 0, length: 0, checksum: 0, isTombstone: false };
 }
 
 function positionOf(start: number, ranges: readonly FileRange[]): number {

@@ -4,6 +4,8 @@ import { Codec } from "../../core/model/compression.ts";
 import type { Codecs } from "../../core/model/compression.ts";
 import { RecordCursor } from "../../core/model/records.ts";
 import type { StoredRecord } from "../../core/model/records.ts";
+import { isErasureRecord } from "../../storage/erasure/erasure_record.ts";
+import { recordOf } from "./single_record.ts";
 
 const NO_BYTES = new Uint8Array(0);
 
@@ -28,7 +30,7 @@ export class KeyCursor {
     return this.#records!.position;
   }
 
-  /** The record's key and value tell only whether they are null. */
+  /** The record's fields tell only whether they are null. A purged erasure is the only one without a key. */
   next(): StoredRecord | null {
     const records = this.#records;
     if (records === null) return null;
@@ -37,7 +39,14 @@ export class KeyCursor {
       this.recordStart = records.position;
       const record = records.next();
       if (record?.key !== null) return record;
+      this.keyStart = this.keyEnd = 0;
+      if (isErasureRecord(record)) return record;
     }
+  }
+
+  /** The current record with its fields. */
+  whole(record: StoredRecord): StoredRecord {
+    return recordOf(this.region.subarray(this.recordStart, this.recordEnd), record);
   }
 
   /** The key is a record's first field. */

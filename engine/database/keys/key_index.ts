@@ -1,16 +1,19 @@
+import { partitionPoint } from "../../core/base/partition_point.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
 import { ignore } from "../../io/async/wait.ts";
 import type { Soon } from "../../io/disk.ts";
 import { andThen } from "../../io/file_steps.ts";
+import type { ErasureNote } from "../../storage/erasure/erasure_record.ts";
+import type { Role } from "../../storage/read/log_cursor.ts";
 import { PendingRead, whenLoaded } from "../../storage/segment/pending_read.ts";
 import type { LogReader } from "../reader/log_reader.ts";
-import type { Machine } from "../machine.ts";
 import type { FetchedRecord } from "../records.ts";
 import type { SourcePartition } from "../source_partition.ts";
 import { HeldBackKeys } from "./held_back_keys.ts";
 import { IndexBuilder } from "./index_builder.ts";
+import type { IndexHost } from "./index_builder.ts";
 import { IndexFiles } from "./index_files.ts";
 import type { HistoryQuery, KeyRange, SearchKey } from "./index_part.ts";
 import type { HistoryPage, IndexState } from "./index_state.ts";
@@ -23,13 +26,11 @@ import type { FetchWish } from "./record_fetcher.ts";
 import type { RecordLocation } from "./record_location.ts";
 import { CorruptIndex } from "./runs/run_store.ts";
 
-export interface IndexedPartition {
+export interface IndexedPartition extends IndexHost {
   readonly name: string;
-  readonly partition: SourcePartition;
-  readonly machine: Machine;
   /** A read must see the records below it, because they may have been acknowledged to this program. */
   readonly acknowledgedEnd: number;
-  newReader(closed: AbortSignal): LogReader;
+  newReader(closed: AbortSignal, role: Role): LogReader;
   /** Resolves when all records below `offset` are committed, aborted or rolled back. */
   untilStable(offset: number): Promise<void>;
 }
@@ -37,6 +38,13 @@ export interface IndexedPartition {
 export interface KeyStatus {
   /** The key's last record, which may be a tombstone. Null if the log has none. */
   readonly location: RecordLocation | null;
+}
+
+export interface ErasurePage {
+  readonly notes: readonly ErasureNote[];
+  /** This replica has purged the erasures below it. */
+  readonly purgedBelow: number;
+  readonly isComplete: boolean;
 }
 
 /** New records are indexed together after this time, unless a lookup needs them sooner. */
@@ -61,11 +69,11 @@ export class KeyIndex {
     const { machine, partition } = host;
     const isOwner = partition.onAppend !== undefined;
     const closed = new AbortController();
-    const [reader, files] = [host.newReader(closed.signal), new IndexFiles(partition, machine, isOwner)];
+    const [reader, files] = [host.newReader(closed.signal, "replica"), new IndexFiles(partition, machine, isOwner)];
     this.#host = host;
     this.#partition = partition;
     this.#reads = files.reads;
-    this.#builder = new IndexBuilder(partition, reader, machine, files);
+    this.#builder = new IndexBuilder(host, reader, files);
     this.#fetcher = new RecordFetcher(partition, reader, machine.codecs, files.reads, this.#builder);
     this.#pending = new PendingKeys(machine.codecs, isOwner ? partition.log.logEndOffset : Infinity);
     this.#heldBack = isOwner ? null : new HeldBackKeys(partition, reader, machine.codecs);
@@ -122,6 +130,28 @@ export class KeyIndex {
   /** Includes at least the records below `endOffset`. */
   keys(range: KeyRange, count: number, endOffset: number): Soon<KeyPage> {
     return this.#query(endOffset, (state) => state.keys(range, count, this.#partition.log.logStartOffset));
+  }
+
+  /** The pending erasures from an offset on, with at least those below `endOffset`. */
+  erasures(from: number, count: number, endOffset: number): Soon<ErasurePage> {
+    return this.#query(endOffset, (state) => {
+      const { notes } = state.ledger.pending;
+      const start = partitionPoint(notes.length, (at) => notes[at]!.offset < from);
+      const purgedBelow = notes[0]?.offset ?? state.endOffset;
+      return { notes: notes.slice(start, start + count), purgedBelow, isComplete: start + count >= notes.length };
+    });
+  }
+
+  /** For background work. Null until `catchUp`. */
+  get state(): IndexState | null {
+    const { state } = this.#builder;
+    return this.#isOpen && state?.ledger.needsLoad === false ? state : null;
+  }
+
+  /** See IndexBuilder. */
+  whilePurging(purge: (state: IndexState) => Promise<number>): Promise<void> {
+    this.#requireOpen();
+    return this.#builder.whilePurging(purge);
   }
 
   /** Null if the record has been deleted. */
@@ -231,8 +261,7 @@ export class KeyIndex {
 
   /** A failed write moves the log's end back. */
   #reaches(offset: number): boolean {
-    const reached = this.#isOpen ? (this.#builder.state?.endOffset ?? -1) : -1;
-    return reached >= Math.min(offset, this.#partition.log.logEndOffset);
+    return (this.state?.endOffset ?? -1) >= Math.min(offset, this.#partition.log.logEndOffset);
   }
 
   /** Indexes the records that are committed now. */

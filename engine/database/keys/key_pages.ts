@@ -10,8 +10,11 @@ export interface KeyPage {
   readonly rest: KeyRange | null;
 }
 
-/** Looks at up to `count` keys, and returns those that exist. `parts` is oldest first. */
-export function keyPage(parts: readonly IndexPart[], range: KeyRange, count: number, logStartOffset: number): KeyPage {
+/** Gets a key's latest location. */
+export type KeyFilter = (key: BinaryKey, location: RecordLocation) => boolean;
+
+/** Looks at up to `count` keys, and returns those that are wanted. `parts` is oldest first. */
+export function keyPage(parts: readonly IndexPart[], range: KeyRange, count: number, isWanted: KeyFilter): KeyPage {
   const { isReverse } = range;
   /** The walk whose key is next comes last. Of two with the same key, that is the one of the newer part. */
   const queue: QueuedWalk[] = [];
@@ -25,7 +28,7 @@ export function keyPage(parts: readonly IndexPart[], range: KeyRange, count: num
   for (let left = count; queue.length > 0;) {
     const key = queue[queue.length - 1]!.walk.key!;
     const location = advance(queue, range);
-    if (!location.isTombstone && location.offset >= logStartOffset) entries.push([key, location]);
+    if (isWanted(key, location)) entries.push([key, location]);
     if (--left === 0) return { entries, rest: isReverse ? { ...range, to: key } : { ...range, from: `${key}\0` } };
     while (queue.length > 0 && queue[queue.length - 1]!.walk.key === key) advance(queue, range);
   }

@@ -9,10 +9,13 @@ import {
   producerIdOf,
 } from "../../core/model/record_batch.ts";
 import { RecordsError } from "../../core/model/records.ts";
+import type { StoredRecord } from "../../core/model/records.ts";
 import type { Cancel } from "../../io/clock.ts";
+import { COMPANION_MARK } from "../../storage/erasure/companions.ts";
+import { isErasureRecord, noteOf } from "../../storage/erasure/erasure_record.ts";
 import { joined, totalBytes } from "../../storage/segment/pieces.ts";
-import { KeyPrefix } from "./index_part.ts";
-import type { SearchKey } from "./index_part.ts";
+import { KeyPrefix, bytesOf } from "./index_part.ts";
+import type { BinaryKey, SearchKey } from "./index_part.ts";
 import { KeyCursor } from "./key_cursor.ts";
 import { KeyEnds } from "./key_ends.ts";
 import { hashKey } from "./key_hash.ts";
@@ -52,6 +55,7 @@ export class PendingKeys {
   /** By producer. An overestimate of its own keys would make a transaction wait for itself, in every attempt. */
   readonly #open = new Map<number, { readonly startOffset: number; readonly ends: KeyEnds }>();
   #lastEnd = 0;
+  #erasedEnd = 0;
 
   constructor(codecs: Codecs, unknownEnd: number) {
     this.#codecs = codecs;
@@ -70,7 +74,8 @@ export class PendingKeys {
     const ends = this.#endsFor(bytes);
     try {
       const cursor = new KeyCursor(bytes, { start: 0, end: bytes.length }, this.#codecs);
-      while (cursor.next() !== null) {
+      for (let record = cursor.next(); record !== null; record = cursor.next()) {
+        if (isErasureRecord(record)) this.#addErasure(cursor.whole(record), ends, base, end);
         const { keyEnd, keyStart, region } = cursor;
         const hash = hashKey(region, keyStart, keyEnd) >> 1;
         ends.set(hash, end);
@@ -86,6 +91,20 @@ export class PendingKeys {
       this.forgetBelow(this.#lastEnd);
       this.wakeAll(base);
     }
+  }
+
+  /** It also changes what a lookup of the stream's companions finds, or that of any key with a prefix. */
+  #addErasure(record: StoredRecord, ends: KeyEnds, base: number, end: number): void {
+    const note = noteOf(record, record.offset);
+    if (note === null) return;
+    if (!("key" in note) || note.isPrefix === true) {
+      ends.lastEnd = end;
+      ends.forgetBelow(end);
+      return this.wakeAll(base);
+    }
+    for (const key of [note.key, note.key + COMPANION_MARK]) ends.set(hashOf(key), end);
+    for (const watcher of this.#ofKeys.get(hashOf(note.key)) ?? []) watcher(base);
+    this.#erasedEnd = end;
   }
 
   #endsFor(batch: Uint8Array): KeyEnds {
@@ -139,11 +158,17 @@ export class PendingKeys {
   /** An index that reaches this offset knows the key's latest record. `own` must not have written the key. */
   endOf(key: SearchKey, own: OwnTransaction | null = null): number {
     if (key instanceof KeyPrefix) return Math.max(this.#ends.unknownEnd, this.#lastEnd);
-    let end = this.#ends.get(key.hash >> 1);
+    const end = this.#endOfHash(key.hash >> 1, own);
+    const markAt = this.#erasedEnd > end ? key.binary.indexOf(COMPANION_MARK) : -1;
+    if (markAt < 0) return end;
+    return Math.max(end, this.#endOfHash(hashOf(key.binary.slice(0, markAt + COMPANION_MARK.length)), own));
+  }
+
+  #endOfHash(hash: number, own: OwnTransaction | null): number {
+    let end = this.#ends.get(hash);
     if (this.#open.size === 0) return end;
     for (const [producerId, { ends, startOffset }] of this.#open) {
-      if (producerId !== own?.producerId || startOffset !== own.startOffset)
-        end = Math.max(end, ends.get(key.hash >> 1));
+      if (producerId !== own?.producerId || startOffset !== own.startOffset) end = Math.max(end, ends.get(hash));
     }
     return end;
   }
@@ -153,4 +178,8 @@ export class PendingKeys {
     this.#ends.forgetBelow(offset);
     for (const [producerId, { ends }] of this.#open) if (ends.lastEnd <= offset) this.#open.delete(producerId);
   }
+}
+
+function hashOf(key: BinaryKey): number {
+  return hashKey(bytesOf(key), 0, key.length) >> 1;
 }

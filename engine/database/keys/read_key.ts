@@ -33,6 +33,8 @@ export async function* readKey(target: OpenPartition, read: KeyRead): AsyncGener
     const { forgottenBelow, locations } = await target.withIndex((index) => index.history(query));
     if (from < forgottenBelow) missed(from);
     for (const location of locations) {
+      // An erasure may have come since the page.
+      if (location.offset < (target.indexInUse?.state?.erasedEndOf(key.binary) ?? 0)) continue;
       const fetched = target.withIndex((index) => index.fetch(location, wish));
       const record = fetched instanceof Promise ? await fetched : fetched;
       if (record !== null) yield record;

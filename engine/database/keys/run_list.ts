@@ -1,5 +1,6 @@
 import { assert } from "../../core/base/assert.ts";
-import { DiskFault } from "../../core/model/errors.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { DiskFault, KafkaError } from "../../core/model/errors.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
 import { Turn } from "../../io/async/turn.ts";
 import type { Clock } from "../../io/clock.ts";
@@ -7,7 +8,8 @@ import type { SourcePartition } from "../source_partition.ts";
 import type { BatchMark, Checkpoint, IndexFiles } from "./index_files.ts";
 import type { Memtable } from "./memtable.ts";
 import { mergeRuns, planMerge } from "./runs/merge.ts";
-import type { Run } from "./runs/run.ts";
+import type { EntryChange } from "./runs/merge.ts";
+import type { Run, RunSummary } from "./runs/run.ts";
 import { CorruptIndex, MemoryStore } from "./runs/run_store.ts";
 import type { RunStore } from "./runs/run_store.ts";
 import { writeMemtable } from "./runs/run_writer.ts";
@@ -35,6 +37,8 @@ export class RunList {
   #lastBatch: BatchMark | null;
   /** A merge has failed on the disk. The next one is tried after the next flush. */
   #isPaused = false;
+  /** A rewrite waits for the merges that are running. */
+  #isHeld = false;
 
   constructor(parts: IndexParts, { lastBatch, runs }: Checkpoint) {
     this.runs = runs;
@@ -74,6 +78,27 @@ export class RunList {
     }
   }
 
+  /** Writes some runs anew, oldest first, and removes their old files. Rejects with KafkaError. */
+  async rewrite(isAffected: (summary: RunSummary) => boolean, change: EntryChange): Promise<void> {
+    const { files, partition } = this.#parts;
+    this.#isHeld = true;
+    await this.#lifetime.idle();
+    this.#isHeld = false;
+    const runs = this.runs.filter(({ summary }) => isAffected(summary));
+    for (const run of runs) this.#merging.add(run);
+    const rewriteAll = async (): Promise<boolean> => {
+      for (const run of runs) if (!(await this.#merge([run], partition.log.logStartOffset, change))) return false;
+      return true;
+    };
+    const rewriting = rewriteAll().finally(() => runs.forEach((run) => this.#merging.delete(run)));
+    this.#lifetime.track(rewriting);
+    const isDone = await rewriting;
+    this.save();
+    if (isDone && this.isSaved && !(await files.hasUnused())) return;
+    const text = `the key index of ${partition.topic}-${partition.index} could not be rewritten`;
+    throw new KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, `${text}: try again, and free space if its disk is full`);
+  }
+
   async close(): Promise<void> {
     if (this.isSaved && this.runs.length > RUNS_AT_CLOSE_MAX) await this.#lifetime.idle();
     this.#lifetime.stop();
@@ -97,7 +122,7 @@ export class RunList {
   }
 
   #nextMerge(logStartOffset: number): readonly Run[] {
-    if (this.#isPaused) return [];
+    if (this.#isPaused || this.#isHeld) return [];
     const { isWritable } = this.#parts.files;
     const isFree = (run: Run): boolean => !this.#merging.has(run) && (isWritable || run.store.file === null);
     const range = planMerge(
@@ -109,10 +134,11 @@ export class RunList {
     return this.runs.filter((run) => isWritable && isFree(run) && run.store.file === null).slice(0, 1);
   }
 
-  async #merge(runs: readonly Run[], logStartOffset: number): Promise<void> {
+  /** Resolves to whether the runs were replaced. */
+  async #merge(runs: readonly Run[], logStartOffset: number, change?: EntryChange): Promise<boolean> {
     const { files } = this.#parts;
     const store = files.newStore();
-    const merged = await this.#mergeInto(store, runs, logStartOffset).catch((error: unknown) => {
+    const merged = await this.#mergeInto(store, runs, logStartOffset, change).catch((error: unknown) => {
       if (!(error instanceof CorruptIndex || error instanceof DiskFault)) throw error;
       this.isCorrupt ||= error instanceof CorruptIndex;
       files.warn("the runs of a key index could not be merged", error);
@@ -122,14 +148,24 @@ export class RunList {
     if (merged === null) {
       this.#isPaused = true;
       files.release(store);
-      return this.save();
+      this.save();
+      return false;
     }
-    this.#replace(runs, [merged], logStartOffset);
+    const keepsNewest = merged[0]?.summary.lastOffset === runs.at(-1)!.summary.lastOffset;
+    assert(keepsNewest || change !== undefined, "a merge has lost the newest entry", logStartOffset);
+    if (merged.length === 0) files.release(store);
+    this.#replace(runs, merged, logStartOffset);
     this.maintain();
+    return true;
   }
 
   /** Null if it was stopped, or the disk is nearly full. */
-  async #mergeInto(store: RunStore, runs: readonly Run[], logStartOffset: number): Promise<Run | null> {
+  async #mergeInto(
+    store: RunStore,
+    runs: readonly Run[],
+    logStartOffset: number,
+    change?: EntryChange,
+  ): Promise<Run[] | null> {
     const { clock, files, partition } = this.#parts;
     const bytes = runs.reduce((sum, { summary }) => sum + summary.sizeBytes, 0);
     if (store.file !== null && !(await files.hasRoomFor(bytes))) return null;
@@ -141,11 +177,11 @@ export class RunList {
       );
       if (isInFile && input.file !== null) await files.warm(input.file, 0, summary.sizeBytes);
     }
-    const [steps, turn] = [mergeRuns(runs, logStartOffset, store), new Turn(clock)];
+    const [steps, turn] = [mergeRuns(runs, logStartOffset, store, change), new Turn(clock)];
     for (await turn.next(); !this.#lifetime.isStopped && !partition.isGone;) {
       const step = files.reads.blocking(() => steps.next());
       await store.written();
-      if (step.done === true) return step.value;
+      if (step.done === true) return step.value === null ? [] : [step.value];
       if (turn.isOver) await turn.next();
     }
     return null;
@@ -155,8 +191,6 @@ export class RunList {
     const first = this.runs.indexOf(old[0]!);
     const areAdjacent = old.every((run, at) => this.runs[first + at] === run);
     assert(areAdjacent, "a merge replaces runs that are not adjacent", first, old.length);
-    const keepsNewest = merged.every(({ summary }) => summary.lastOffset === old.at(-1)!.summary.lastOffset);
-    assert(keepsNewest, "a merge has lost the newest entry", logStartOffset);
     this.runs = this.runs.toSpliced(first, old.length, ...merged);
     this.forgottenBelow = Math.max(this.forgottenBelow, Math.min(logStartOffset, old.at(-1)!.summary.lastOffset + 1));
     for (const { store } of old) this.#parts.files.release(store);

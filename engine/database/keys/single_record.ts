@@ -12,7 +12,10 @@ const NO_HEADERS: readonly RecordHeader[] = [];
 const ONE_RECORD = new Uint8Array(BATCH_HEADER_BYTES);
 writeInt32(ONE_RECORD, RECORDS_COUNT_AT, 1);
 
-export function recordOf(bytes: Uint8Array, { offset, timestamp }: RecordLocation): StoredRecord {
+export function recordOf(
+  bytes: Uint8Array,
+  { offset, timestamp }: Pick<RecordLocation, "offset" | "timestamp">,
+): StoredRecord {
   const { headers, key, value } = new RecordCursor(ONE_RECORD, 0, bytes).next()!;
   return { offset: offset as Offset, timestamp: timestamp as TimestampMs, key, value, headers };
 }

@@ -11,7 +11,7 @@ import type { Offset } from "../../core/model/offsets.ts";
 import * as batch from "../../core/model/record_batch.ts";
 import type { RecordOf, StoredRecord, TakeField } from "../../core/model/records.ts";
 import { LogCursor, damagedBatch, nameOf } from "../../storage/read/log_cursor.ts";
-import type { BatchRun, RunOptions } from "../../storage/read/log_cursor.ts";
+import type { BatchRun, Role, RunOptions } from "../../storage/read/log_cursor.ts";
 import type { Isolation } from "../../storage/read/log_source.ts";
 import { ReadMemory } from "./read_memory.ts";
 import { requireKnown, requireOneOf, requireSignal } from "../options.ts";
@@ -54,6 +54,8 @@ export interface StoredBatch {
 
 export interface LogReaderParts {
   readonly source: ReadableLog;
+  /** Default "leader". */
+  readonly role?: Role;
   readonly clock: Clock;
   readonly codecs: Codecs;
   /** A copy of a small field. */
@@ -231,7 +233,7 @@ export class LogReader {
   async *#runs(request: ReadRequest, memory: ReadMemory | null): AsyncGenerator<BatchRun, void, undefined> {
     const { clock, codecs, source } = this.#parts;
     const { end, isolation, maxBytes, resetsToEarliest } = request;
-    const cursor = new LogCursor(source, request.from, isolation, "leader");
+    const cursor = new LogCursor(source, request.from, isolation, this.#parts.role ?? "leader");
     const turn = new Turn(clock);
     const options: RunOptions = {
       codecs,

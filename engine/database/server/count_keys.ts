@@ -15,7 +15,7 @@ export async function countKeys(served: ServedPartitions, partition: Partition, 
   const { lastStableOffset, leaderEpoch, topicId } = partition;
   const topic = served.engine.image.topicById(topicId);
   if (topic === undefined) throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_ID, `${partition.topic} was deleted`);
-  const target = await served.open(topic, partition);
+  const target = await served.engine.openReplica(topic, partition);
   const turn = new Turn(target.machine.clock);
   let count = 0;
   for (let rest: KeyRange | null = { from: prefix, to: prefixEnd(prefix), isReverse: false }; rest !== null;) {

@@ -5,7 +5,9 @@ import { Lifetime } from "../../io/async/lifetime.ts";
 import { ignore } from "../../io/async/wait.ts";
 import type { Call, Services } from "../../server/kafka/call.ts";
 import type { DatabaseService } from "../../server/kafka/database_service.ts";
-import { ALTER_TOPIC } from "../../server/security/needs.ts";
+import { ALTER_TOPIC, DELETE_TOPIC } from "../../server/security/needs.ts";
+import { ensureErasureId } from "../erasure/erasure_id.ts";
+import type { PurgeOutcome } from "../erasure/purge.ts";
 import type { OwnedPartition } from "../owned_partition.ts";
 import { SharedEngine } from "../shared_engine.ts";
 import { cleanUp } from "../space/clean_up.ts";
@@ -28,6 +30,8 @@ export class DatabaseServer implements Service {
   readonly #proofs: LeaderProofs;
   /** The latest clean-up of each partition. One that has not started yet serves all who ask. */
   readonly #cleanUps = new WeakMap<OwnedPartition, { done: Promise<void>; hasStarted: boolean }>();
+  /** Until a client has got its outcome. */
+  readonly #purges = new WeakMap<OwnedPartition, { readonly offset: number; readonly done: Promise<PurgeOutcome> }>();
 
   constructor({ clock, codecs, logger, random, store }: Services) {
     this.#lifetime = new Lifetime(clock);
@@ -46,12 +50,23 @@ export class DatabaseServer implements Service {
   readonly maintain: Service["maintain"] = async (request, call) => {
     const served = await this.#served;
     try {
-      const target = await served.find(call, request, [ALTER_TOPIC]);
+      const isOfErasure = request.upkeep === Upkeep.ALLOW_ERASURE || request.upkeep === Upkeep.PURGE;
+      const target = await served.find(call, request, [isOfErasure ? DELETE_TOPIC : ALTER_TOPIC]);
+      if (request.upkeep === Upkeep.PURGE) return await this.#purge(served.engine, target, request.offset);
       requireLed(target.partition);
+      if (request.upkeep === Upkeep.ALLOW_ERASURE) {
+        const [{ machine, store }, { topic: name, topicId: id }] = [served.engine, target.partition];
+        return {
+          errorCode: ErrorCode.NONE,
+          left: [],
+          erasureId: await ensureErasureId(store, { id, name }, machine.random),
+        };
+      }
       const done = this.#begin(served.engine, target, request.upkeep).then(() => false);
-      return { errorCode: ErrorCode.NONE, isRunning: await this.#lifetime.within(UPKEEP_WAIT_MS, done, () => true) };
+      const isRunning = await this.#lifetime.within(UPKEEP_WAIT_MS, done, () => true);
+      return { errorCode: ErrorCode.NONE, left: [], isRunning };
     } catch (error) {
-      return refusalOf(error);
+      return { ...refusalOf(error), left: [] };
     }
   };
 
@@ -66,6 +81,29 @@ export class DatabaseServer implements Service {
     this.stop();
     // The store's own close reports a failed disk.
     await (await this.#served).engine.release(Promise.resolve()).catch(refusalOf);
+  }
+
+  async #purge(
+    { eraser, store }: SharedEngine,
+    target: OwnedPartition,
+    offset: number,
+  ): ReturnType<Service["maintain"]> {
+    // The client asks only once the leader knows the ID.
+    if (target.erasureId === null) {
+      throw new KafkaError(
+        ErrorCode.REQUEST_TIMED_OUT,
+        `this broker's metadata of topic ${target.partition.topic} is behind`,
+      );
+    }
+    let purge = this.#purges.get(target);
+    if (purge === undefined || purge.offset < offset) {
+      const done = Promise.resolve(spendReserveIfFullSoon(store)).then(() => eraser.purgeNow(target, offset));
+      this.#purges.set(target, (purge = { offset, done }));
+    }
+    const outcome = await this.#lifetime.within(UPKEEP_WAIT_MS, purge.done);
+    if (outcome === undefined) return { errorCode: ErrorCode.NONE, left: [], isRunning: true };
+    if (this.#purges.get(target) === purge) this.#purges.delete(target);
+    return { errorCode: ErrorCode.NONE, ...outcome };
   }
 
   async #begin(engine: SharedEngine, target: OwnedPartition, upkeep: number): Promise<void> {

@@ -118,6 +118,7 @@ export class LookupCall {
         compactedTo: isCompacted(log.config) ? log.compaction.reachedOffset : -1,
         nowMs: this.#served.engine.store.environment.expiry.scheduleMs(),
         indexedTo: target.indexInUse?.endOffset ?? 0,
+        hasErasures: target.erasureId !== null,
         found,
         results,
       };

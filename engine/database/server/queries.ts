@@ -61,11 +61,24 @@ export class Queries {
       const isComplete = await this.#engine.hasMissedNothing(target, query.from, wanted, DELETED_KEYS_WAIT_MS);
       return { records: [], isComplete };
     }
+    if (query.kind === QueryKind.ERASURES) return this.#erasures(target, query);
     if (key === null) throw invalid("the query needs a key");
     if (query.kind === QueryKind.LATEST) return { records: [await this.latest(target, key, query.withRecords)] };
     if (query.kind === QueryKind.HISTORY) return this.#history(target, query, key);
     if (query.kind === QueryKind.KEYS) return this.#keys(target, query, key);
     throw invalid(`there is no query of kind ${query.kind}`);
+  }
+
+  async #erasures(target: OwnedPartition, { count, from, to }: Query): Promise<Result> {
+    const { isComplete, notes, purgedBelow } = await target.withIndex((index) => index.erasures(from, count, to));
+    const records: FoundRecord[] = [];
+    for (const note of notes) {
+      const value = utf8Of(JSON.stringify(note));
+      this.byteCount += RECORD_OVERHEAD_BYTES + value.length;
+      records.push({ ...NOTHING_FOUND, offset: note.offset, value });
+      if (this.isFull) break;
+    }
+    return { records, purgedBelow, isComplete: isComplete && records.length === notes.length };
   }
 
   async #history(target: OwnedPartition, query: Query, key: SearchKey): Promise<Result> {

@@ -41,15 +41,9 @@ export class ServedPartitions {
         const reason = partitions.failureOf(topicId, index)?.message ?? "it is not on this broker";
         throw new KafkaError(whyMissing(call.services, topic, index), `${topic.name}-${index}: ${reason}`);
       }
-      return this.open(topic, partition);
+      return this.engine.openReplica(topic, partition);
     };
     return (partitions.mayHaveLongLogsToOpen && partitions.openLongLogs([[topic, index]])?.then(opened)) || opened();
-  }
-
-  open(topic: TopicImage, partition: Partition): Soon<OwnedPartition> {
-    const { engine } = this;
-    if (engine.has(partition) || !engine.isEmbedded) return engine.open(partition);
-    return engine.openTopic(topic).then(() => engine.open(partition));
   }
 
   /** Throws KafkaError. */

@@ -21,6 +21,8 @@ export async function cleanUp(store: Store, reclaimer: Reclaimer, target: OwnedP
   await target.indexInUse?.follow();
   target.requireServed();
   if (isCompacted(log.config)) await compact(store, target);
+  // Its files still have the keys that compaction has removed, and nothing would rebuild them.
+  if (target.indexInUse === null && log.compaction.swapCount > 0) await target.dropIndex();
   await reclaimer.reclaimNow(partition);
   target.requireServed();
   if (log.config.fileDeleteDelayMs <= DELETE_DELAY_MS) await log.retention.removeDeletedFiles();

@@ -1,4 +1,5 @@
 import type { TimestampMs } from "../../core/model/offsets.ts";
+import type { RecordInput } from "../../core/model/records.ts";
 import type { StateRecord } from "../../server/coordinators/runtime/state_machine.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
 import type { OwnedPartition } from "../owned_partition.ts";
@@ -16,6 +17,11 @@ export interface Deletion {
   readonly routed: OwnedPartition;
   readonly key: Uint8Array;
   readonly timestamp: number;
+}
+
+export interface LateRecord {
+  readonly target: OwnedPartition;
+  readonly input: RecordInput;
 }
 
 export interface PlannedBatch {
@@ -48,4 +54,6 @@ export interface Write {
   readonly conditions: readonly PartitionCondition[];
   readonly saves: readonly PositionSave[];
   readonly deletions?: readonly Deletion[];
+  /** Records that depend on what the topics hold when it is the write's turn. They come first, and have no result. */
+  readonly late?: { readonly topics: readonly OpenTopic[]; plan(): Promise<LateRecord[]> } | undefined;
 }

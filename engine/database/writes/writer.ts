@@ -7,7 +7,7 @@ import type { Log } from "../../storage/log/log.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
 import { EarlyWriter } from "./early_writer.ts";
 import type { RecordAddress } from "../records.ts";
-import { appendBatch, compress, makeTransactional, needsCompression, validate } from "./batches.ts";
+import { appendBatch, compress, makeTransactional, needsCompression, planBatches, validate } from "./batches.ts";
 import type { Condition } from "./conditions.ts";
 import { JournalCommits } from "./journal_commits.ts";
 import { tombstonesElsewhere } from "./tombstones.ts";
@@ -35,7 +35,7 @@ interface Appended {
  *  W5  a write is acknowledged only after this database's earlier transactions in its partitions have ended, because
  *      they hide it from other processes
  *  W6  a topic is deleted only while no commit that other writes share has a part in it
- *  W7  a write with deletions counts as one to every partition of their topics, because it looks for their keys there
+ *  W7  a write with deletions or late records counts as one to every partition of their topics, where it looks for keys
  */
 export class Writer implements DeletionGuard {
   /** Resolves when the transaction that is committing has ended. Null if there is none. */
@@ -59,9 +59,10 @@ export class Writer implements DeletionGuard {
 
   /** May also throw synchronously. */
   write(write: Write): Promise<RecordAddress[]> {
-    const { batches, conditions, saves } = write;
-    if (batches.length + saves.length + conditions.length === 0) return Promise.resolve([]);
+    const { batches, conditions, late, saves } = write;
+    if (batches.length + saves.length + conditions.length === 0 && late === undefined) return Promise.resolve([]);
     const isReady =
+      late === undefined &&
       (write.deletions?.length ?? 0) === 0 &&
       batches.every((batch) => batch.target.lastWrite === null && !needsCompression(batch)) &&
       conditions.every(({ target }) => target.lastWrite === null) &&
@@ -105,10 +106,11 @@ export class Writer implements DeletionGuard {
   }
 
   async #writeInOrder(write: Write): Promise<RecordAddress[]> {
-    const { batches, deletions = [], saves } = write;
+    const { batches, deletions = [], late, saves } = write;
     const resultCount = batches.reduce((sum, { resultIndexes }) => sum + resultIndexes.length, 0);
+    const searched = new Set([...deletions.map(({ topic }) => topic), ...(late?.topics ?? [])]);
     const ordered = new Set<Ordered>([
-      ...[...new Set(deletions.map(({ topic }) => topic))].flatMap(({ all }) => all.map(owned)), // W7
+      ...[...searched].flatMap(({ all }) => all.map(owned)), // W7
       ...batches.map(({ target }) => target),
       ...write.conditions.map(({ target }) => target),
       ...saves.map(({ position }) => position),
@@ -121,11 +123,8 @@ export class Writer implements DeletionGuard {
       let appended: Appended;
       try {
         await Promise.all(batches.filter(needsCompression).map(compress)).finally(() => earlier); // W1
-        if (deletions.length > 0) {
-          const tombstones = await tombstonesElsewhere(deletions, resultCount, this.#store.clock);
-          await Promise.all(tombstones.filter(needsCompression).map(compress));
-          write = { ...write, batches: [...tombstones, ...batches] };
-        }
+        if (searched.size > 0)
+          write = { ...write, batches: [...(await this.#planLate(write, resultCount)), ...batches] };
         appended = await this.#append(write);
       } finally {
         for (const each of ordered) if (each.lastWrite === turn.promise) each.lastWrite = null;
@@ -136,6 +135,18 @@ export class Writer implements DeletionGuard {
     } finally {
       mayEnd();
     }
+  }
+
+  /** Their results are numbered from `firstResult`. */
+  async #planLate({ deletions = [], late }: Write, firstResult: number): Promise<PlannedBatch[]> {
+    const { clock } = this.#store;
+    const records = [...((await late?.plan()) ?? []), ...(await tombstonesElsewhere(deletions, clock))];
+    const batches = planBatches(records, owned, clock.wallMs()).map((batch) => ({
+      ...batch,
+      resultIndexes: batch.resultIndexes.map((index) => firstResult + index),
+    }));
+    await Promise.all(batches.filter(needsCompression).map(compress));
+    return batches;
   }
 
   async #append(write: Write): Promise<Appended> {

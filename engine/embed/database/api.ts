@@ -99,7 +99,7 @@ export interface ConnectionTopic<Value> {
   entries(options?: KeysOptions): AsyncGenerator<TopicEntry<Value>, void, undefined>;
   /** Reads the committed records that exist when the iteration starts. Partitions are merged by timestamp. */
   read(options?: TopicReadOptions): AsyncGenerator<TopicRecord<Value>, void, undefined>;
-  /** Like `read`, but keeps waiting for new records until `return()`, the signal or `close` ends it. */
+  /** Like `read`, but keeps waiting for new records until `return()`, the signal, `close` or `closeStream`. */
   follow(options?: FollowOptions): AsyncGenerator<TopicRecord<Value>, void, undefined>;
   /** Like `read`, but yields arrays. */
   readMany(options?: TopicReadOptions & BatchSizeOption): AsyncGenerator<TopicRecord<Value>[], void, undefined>;
@@ -113,6 +113,17 @@ export interface ConnectionTopic<Value> {
   position(name: string, options?: SignalOption): Promise<TopicPosition>;
   /** Permanently deletes the records before `offset`. Fails if the topic's `cleanup.policy` is only `compact`. */
   deleteBefore(offset: number, options?: PartitionOption & SignalOption): Promise<void>;
+  /**
+   * Erases all records of a key, or of the keys with a prefix, which can then start anew. No read of this API yields
+   * them from then on. Their bytes leave the files a minute later, or with `purge`.
+   */
+  erase(what: Erasable, options?: EraseOptions & SignalOption): Promise<void>;
+  /** Erases a key at a time, or after a time without writes. It replaces the key's earlier expiry. */
+  expire(key: string, options: ExpireOptions & SignalOption): Promise<void>;
+  /** Ends every `follow` of the key after the records that it has, until the key is erased. */
+  closeStream(key: string, options?: PartitionOption & SignalOption): Promise<void>;
+  /** Removes the bytes of erased records from the files of every replica now, and says what is left. */
+  purge(options?: PurgeOptions): Promise<PurgeResult>;
   /** Runs retention and compaction now, as the topic's configs define them, and frees the space of deleted records. */
   cleanUp(options?: SignalOption): Promise<void>;
   /** Frees the key index and deletes its files. The next use of a key rebuilds it from the records. */
@@ -211,6 +222,39 @@ export interface KeysOptions extends PartitionOption {
   readonly signal?: AbortSignal;
 }
 
+/** A key, or all keys that begin with a prefix. Bytes are for keys that are not text. */
+export type Erasable = string | Uint8Array | { readonly prefix: string | Uint8Array };
+
+export interface EraseOptions extends PartitionOption {
+  /** Erases only the records below this offset. The key stays closed, and keeps its expiry. */
+  readonly before?: number;
+}
+
+export interface ExpireOptions extends PartitionOption {
+  /** Null takes the expiry back. */
+  readonly at?: Date | number | null;
+  /** Milliseconds after this call or the key's last record, whichever is later. */
+  readonly after?: number;
+}
+
+export interface PurgeOptions extends SignalOption {
+  /** Counts partitions. */
+  readonly onProgress?: (progress: { readonly done: number; readonly total: number }) => void;
+}
+
+export interface PurgeResult {
+  /** Empty if no replica has a byte of what was erased before the call. Each replica goes on trying by itself. */
+  readonly left: readonly PurgeRemainder[];
+  /** The size of the segments that were written anew, on all replicas. */
+  readonly rewrittenBytes: number;
+}
+
+export interface PurgeRemainder {
+  readonly partition: number;
+  readonly nodeId: number;
+  readonly reason: string;
+}
+
 export interface BatchSizeOption {
   /** The most records in one array (default 500). */
   readonly batchSize?: number;
@@ -242,6 +286,10 @@ export interface AtomicWrite {
   ): this;
   /** Adds a condition on a key that this write need not change. */
   check<Value>(topic: ConnectionTopic<Value>, key: string, options: CheckOptions): this;
+  /** Like `Topic.erase`. It erases only what was there before this write, so the write can also start the key anew. */
+  erase<Value>(topic: ConnectionTopic<Value>, what: Erasable, options?: EraseOptions): this;
+  expire<Value>(topic: ConnectionTopic<Value>, key: string, options: ExpireOptions): this;
+  closeStream<Value>(topic: ConnectionTopic<Value>, key: string, options?: PartitionOption): this;
   /** Like `TopicPosition.save`, but the commit rejects with ConflictError if somebody else has moved the position. */
   save(position: TopicPosition, processed: RecordAddress | readonly RecordAddress[]): this;
   /** Like `Queue.add`. A job whose ID is known is left out, and the rest is written. */

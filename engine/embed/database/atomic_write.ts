@@ -4,17 +4,22 @@ import type {
   AtomicWrite,
   CheckOptions,
   ConditionOptions,
+  Erasable,
+  EraseOptions,
+  ExpireOptions,
   JobOptions,
   NewRecord,
+  PartitionOption,
   RecordAddress,
   SignalOption,
   TopicPosition,
 } from "./api.ts";
-import type { Condition, KeyDeletion, PlacedRecord, PlannedWrite, Save } from "./backend.ts";
+import type { Condition, KeyDeletion, PlacedRecord, PlannedWrite, Save, StreamChange } from "./backend.ts";
 import { StoredPosition } from "./position.ts";
 import type { PlannedJob, writeWithJobs } from "./queue/add_jobs.ts";
 import { SIGNAL_OPTION } from "./session.ts";
 import type { Session } from "./session.ts";
+import { planClose, planErase, planExpire } from "./streams/stream_changes.ts";
 import { TopicHandle } from "./topic.ts";
 import type { TopicPartitions } from "./topic_partitions.ts";
 
@@ -38,6 +43,7 @@ export class AtomicBuilder implements AtomicWrite {
   readonly #deletions: KeyDeletion[] = [];
   readonly #conditions: Condition[] = [];
   readonly #saves: Save[] = [];
+  #changes: StreamChange[] | undefined;
   /** Any of them writes the jobs of all. */
   #sink: JobSink | null = null;
   /** Why this builder cannot be used any more. */
@@ -63,6 +69,18 @@ export class AtomicBuilder implements AtomicWrite {
 
   check(topic: unknown, key: string, options: CheckOptions): this {
     return this.#add(() => this.#conditions.push(TopicHandle.planCheck(this.#ownTopic("check", topic), key, options)));
+  }
+
+  erase(topic: unknown, what: Erasable, options?: EraseOptions): this {
+    return this.#change("erase", topic, (partitions) => planErase(partitions, what, options));
+  }
+
+  expire(topic: unknown, key: string, options: ExpireOptions): this {
+    return this.#change("expire", topic, (partitions) => planExpire(partitions, key, options));
+  }
+
+  closeStream(topic: unknown, key: string, options?: PartitionOption): this {
+    return this.#change("closeStream", topic, (partitions) => planClose(partitions, key, options));
   }
 
   save(position: TopicPosition, processed: RecordAddress | readonly RecordAddress[]): this {
@@ -96,12 +114,17 @@ export class AtomicBuilder implements AtomicWrite {
         conditions: this.#conditions,
         saves: this.#saves,
         deletions: this.#deletions,
+        changes: this.#changes,
       };
       if (this.#sink === null) return this.#commit(write, options);
       return this.#sink
         .write(write, this.#jobs, (whole) => this.#commit(whole, options), options.signal)
         .then(({ addresses }) => addresses);
     });
+  }
+
+  #change(method: string, topic: unknown, plan: (partitions: TopicPartitions) => StreamChange): this {
+    return this.#add(() => (this.#changes ??= []).push(plan(TopicHandle.partitionsOf(this.#ownTopic(method, topic)))));
   }
 
   /** After an error the write is incomplete, so it must never be committed. */

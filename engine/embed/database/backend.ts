@@ -11,8 +11,9 @@ import type { FetchedRecord, RecordAddress } from "../../database/records.ts";
 import type { Stop } from "../../io/async/wait.ts";
 import type { Cancel } from "../../io/clock.ts";
 import type { Soon } from "../../io/disk.ts";
-import type { DatabaseBackup, DatabaseBackupOptions } from "./api.ts";
+import type { DatabaseBackup, DatabaseBackupOptions, PurgeResult } from "./api.ts";
 import type { Link } from "./remote/link.ts";
+import type { Erased, ErasedView } from "./streams/erased_view.ts";
 
 /** Each database handle has its own. */
 export interface Backend {
@@ -68,6 +69,9 @@ export interface BackendTopic {
   loadPosition(position: Position): Promise<Place[]>;
   cleanUp(): Promise<void>;
   dropIndex(): Promise<void>;
+  /** Gives the topic its erasure ID if need be, and resolves to it once the leader of `target` knows it. */
+  erasureId(target: Target): Soon<string>;
+  purge(onProgress: (partitionsDone: number) => void): Promise<PurgeResult>;
 }
 
 /** Where a position is in one partition. */
@@ -98,10 +102,13 @@ export interface Target {
   readonly startOffset: number;
   readonly stableOffset: number;
   readonly highWatermark: number;
+  readonly erased: ErasedView;
   /** Takes in what another process has committed. Throws KafkaError if the partition is gone. */
   refresh(): void;
   /** Also finds a tombstone. */
   locate(key: SearchKey, withRecord: boolean): Soon<KeyVersion | null>;
+  /** For a write that has its turn: whether the key has any record, once the writes before it are decided. */
+  holds(key: SearchKey): Promise<boolean>;
   latest(key: SearchKey, wantsText: boolean): Soon<FetchedRecord | null>;
   /** Null if the key no longer exists. `upcoming` are asked for next, the last one first. */
   recordOf(entry: KeyEntry, wantsText: boolean, upcoming: readonly KeyEntry[]): Soon<FetchedRecord | null>;
@@ -146,12 +153,16 @@ export interface Range {
   /** Fields may come as strings. */
   readonly wantsText: boolean;
   readonly stop: Stop;
+  /** A follower that keeps up: its records were committed a moment ago, so no erasure can be much older. */
+  readonly isLive?: boolean;
 }
 
 /** Consecutive records of one partition, in the order of the read. Only `followRanges` yields empty ones. */
 export interface Chunk {
   readonly partition: number;
   readonly records: readonly FetchedRecord[];
+  /** An erasure may come while the consumer is busy with the chunk. */
+  readonly erased?: Erased | undefined;
 }
 
 export type Chunks = AsyncGenerator<Chunk, void, undefined>;
@@ -167,6 +178,20 @@ export interface KeyDeletion {
   readonly target: Target;
   readonly key: Uint8Array;
   readonly timestamp: number;
+}
+
+/** An erasure, an expiry or a close. Its records come before the other records of its write, and have no address. */
+export interface StreamChange {
+  readonly topic: BackendTopic;
+  /** Unless it `isPinned`, this is only where the key is routed to. */
+  readonly target: Target;
+  readonly isPinned: boolean;
+  /** For an erasure, it may be a KeyPrefix. */
+  readonly key: SearchKey;
+  readonly action:
+    | { readonly kind: "erase"; readonly before: number | undefined }
+    | { readonly kind: "expire"; readonly at: number | undefined; readonly after: number | undefined }
+    | { readonly kind: "close" };
 }
 
 export interface KeyCondition {
@@ -214,4 +239,6 @@ export interface PlannedWrite {
   readonly deletions: readonly KeyDeletion[];
   readonly conditions: readonly Condition[];
   readonly saves: readonly Save[];
+  /** Never empty. */
+  readonly changes?: readonly StreamChange[] | undefined;
 }

@@ -4,6 +4,8 @@ import { UsageError } from "../../core/model/errors.ts";
 import type { RecordHeader, RecordInput } from "../../core/model/records.ts";
 import type { FetchedRecord } from "../../database/records.ts";
 import { utf8Of } from "../../io/text_bytes.ts";
+import { COMPANION_HEADER, COMPANION_MARK } from "../../storage/erasure/companions.ts";
+import { ERASURE_HEADER } from "../../storage/erasure/erasure_record.ts";
 import type { NewRecord, TopicRecord, ValueCodec } from "./api.ts";
 import { encodeJson } from "./json_codec.ts";
 
@@ -57,6 +59,13 @@ export function encodeText(what: string, text: unknown): Uint8Array {
   return utf8Of(text);
 }
 
+/** For a key that is written. Its text may come from a program's users, who must not reach another key's companions. */
+export function encodeKey(what: string, key: unknown): Uint8Array {
+  const bytes = encodeText(what, key);
+  if (!(key as string).includes(COMPANION_MARK)) return bytes;
+  throw new UsageError(`${what} contains a NUL followed by "millrace.", which is reserved: choose another`);
+}
+
 /** Throws TypeError. */
 export function decodeText(bytes: Uint8Array): string {
   return strictUtf8.decode(bytes);
@@ -72,7 +81,7 @@ export function encodeRecord(record: NewRecord<unknown>, codec: AnyCodec): Recor
     throw new UsageError(`${name}: no such field: ${advice}`);
   }
   const { headers, key, timestamp, value } = record;
-  const input = { key: key == null ? null : encodeText("the key", key), value: encodeValue(value, codec) };
+  const input = { key: key == null ? null : encodeKey("the key", key), value: encodeValue(value, codec) };
   if (headers === undefined && timestamp === undefined) return input;
   if (timestamp !== undefined && (!Number.isSafeInteger(timestamp) || timestamp < 0)) {
     throw new UsageError(`timestamp ${String(timestamp)}: give whole milliseconds since 1970`);
@@ -99,6 +108,9 @@ function encodeHeaders(headers: TopicRecord<unknown>["headers"]): RecordHeader[]
     throw new UsageError('headers: give a plain object, such as { source: "web" }');
   }
   return Object.entries(headers).map(([key, value]) => {
+    if (key === ERASURE_HEADER || key === COMPANION_HEADER) {
+      throw new UsageError(`the header ${key} is reserved: choose another name`);
+    }
     if (!key.isWellFormed())
       throw new UsageError("the name of a header has a lone surrogate, which UTF-8 cannot store");
     return { key, value: value === null ? null : encodeText(`the header ${key}`, value) };

@@ -7,7 +7,7 @@ import type { Cancel } from "../../io/clock.ts";
 import type { Soon } from "../../io/disk.ts";
 import { keepingAlive } from "../../io/keep_alive.ts";
 import type { QueueWorker, RecordAddress, SignalOption } from "./api.ts";
-import type { Backend, PlannedWrite } from "./backend.ts";
+import type { Backend, BackendTopic, PlannedWrite, StreamChange } from "./backend.ts";
 import { rethrowWithRemedy } from "./remedy.ts";
 
 export const SIGNAL_OPTION = { signal: null };
@@ -60,7 +60,8 @@ export class Session {
       this.backend.requireWritable();
       const write = plan();
       const signal = liveSignal(options?.signal);
-      const written = this.#track(this.backend.write(write));
+      const writing = this.backend.write(write);
+      const written = this.#track(write.changes === undefined ? writing : tellReaders(writing, write.changes));
       return untilAborted(written, signal, () =>
         this.backend.withdraw?.(write, signal!.reason) ? signal!.reason : new UnknownOutcomeError(signal!.reason),
       );
@@ -122,6 +123,16 @@ export class Session {
   readonly #failed = (error: unknown): never => {
     return rethrowWithRemedy(this.#succeeded(error));
   };
+}
+
+/** This handle's reads that are under way obey its erasures at once. Any other read asks by itself. */
+async function tellReaders<Result>(writing: Promise<Result>, changes: readonly StreamChange[]): Promise<Result> {
+  const result = await writing;
+  const topics = new Set(changes.flatMap(({ action, topic }) => (action.kind === "erase" ? topic : [])));
+  const tell = async ({ all }: BackendTopic) =>
+    Promise.all(all.map(({ erased }) => erased.hasReaders && erased.renew()));
+  await Promise.allSettled(Array.from(topics, tell));
+  return result;
 }
 
 /** Throws the reason of a signal that is already aborted. */

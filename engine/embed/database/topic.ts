@@ -2,21 +2,26 @@ import { UsageError } from "../../core/model/errors.ts";
 import { latestOf } from "../../database/key_lookup.ts";
 import { SearchKey } from "../../database/keys/index_part.ts";
 import { requireKnown } from "../../database/options.ts";
-import { untilAborted } from "../../io/async/wait.ts";
+import { ignore, untilAborted } from "../../io/async/wait.ts";
 import type { Soon } from "../../io/disk.ts";
 import { andThen } from "../../io/file_steps.ts";
 import type {
   CheckOptions,
   ConditionOptions,
+  Erasable,
+  EraseOptions,
+  ExpireOptions,
   KeysOptions,
   PartitionOption,
+  PurgeOptions,
+  PurgeResult,
   RecordAddress,
   SignalOption,
   TopicAppendOptions,
   TopicRecord,
 } from "./api.ts";
 import { requireCount } from "./arguments.ts";
-import type { KeyCondition, PlannedWrite, Target } from "./backend.ts";
+import type { KeyCondition, PlannedWrite, StreamChange, Target } from "./backend.ts";
 import { keyCondition, planAppend } from "./plan_append.ts";
 import type { AnyRecords } from "./plan_append.ts";
 import { StoredPosition } from "./position.ts";
@@ -26,6 +31,7 @@ import { TopicReader } from "./reads/topic_reader.ts";
 import { decodeRecord, encodeText, withOwnBytes } from "./record_format.ts";
 import type { AnyCodec } from "./record_format.ts";
 import { liveSignal } from "./session.ts";
+import { planClose, planErase, planExpire, writeOf } from "./streams/stream_changes.ts";
 import { holdersOf } from "./topic_partitions.ts";
 import type { TopicPartitions } from "./topic_partitions.ts";
 
@@ -34,6 +40,7 @@ type AnyRecord = TopicRecord<unknown>;
 const PARTITION_OPTIONS = { partition: null, signal: null };
 const CONDITION_OPTIONS = { partition: null, ifLastOffset: null, ifEndOffset: null };
 const APPEND_OPTIONS = { ...CONDITION_OPTIONS, signal: null };
+const PURGE_OPTIONS = { onProgress: null, signal: null };
 const NO_OPTIONS = {};
 
 /** Implements `ConnectionTopic` and `Topic` of api.ts, which documents the methods. */
@@ -152,12 +159,46 @@ export class TopicHandle {
     return session.run(remove, options, PARTITION_OPTIONS);
   }
 
+  erase(what: Erasable, options?: EraseOptions & SignalOption): Promise<void> {
+    return this.#change(options, (rest) => planErase(this.#partitions, what, rest));
+  }
+
+  expire(key: string, options: ExpireOptions & SignalOption): Promise<void> {
+    return this.#change(options, (rest) => planExpire(this.#partitions, key, rest));
+  }
+
+  closeStream(key: string, options?: PartitionOption & SignalOption): Promise<void> {
+    return this.#change(options, (rest) => planClose(this.#partitions, key, rest));
+  }
+
+  purge(options: PurgeOptions = {}): Promise<PurgeResult> {
+    const { session, stored } = this.#partitions;
+    const purge = (): Promise<PurgeResult> => {
+      const { onProgress = ignore } = options;
+      if (typeof onProgress !== "function") throw new UsageError("onProgress: give a function");
+      return stored.purge((done) => onProgress({ done, total: stored.all.length }));
+    };
+    return session.run(purge, options, PURGE_OPTIONS);
+  }
+
   cleanUp(options?: SignalOption): Promise<void> {
     return this.#partitions.session.run(() => this.#partitions.stored.cleanUp(), options);
   }
 
   dropIndex(options?: SignalOption): Promise<void> {
     return this.#partitions.session.run(() => this.#partitions.stored.dropIndex(), options);
+  }
+
+  #change<Options extends SignalOption>(
+    options: Options | undefined,
+    plan: (rest: Omit<Options, "signal">) => StreamChange,
+  ): Promise<void> {
+    const write = (): PlannedWrite => {
+      if (typeof (options ?? {}) !== "object") requireKnown<object>(options!, {});
+      const { signal: _, ...rest } = options ?? ({} as Options);
+      return writeOf(plan(rest));
+    };
+    return this.#partitions.session.write(write, options).then(ignore);
   }
 
   /** `get` in all partitions. */

@@ -23,6 +23,7 @@ import type { Access, Call, Quotas, ServedApi, Services } from "./call.ts";
 import { Coordinators } from "./coordinators.ts";
 import type { Health } from "../net/health.ts";
 import { RequestTimes } from "./request_times.ts";
+import { erasureIds } from "../../cluster/metadata/configs/topic_configs.ts";
 import type { DatabaseService } from "./database_service.ts";
 import { DeletedTopics } from "./deleted_topics.ts";
 import { FetchSessionCache } from "./fetch_session.ts";
@@ -164,6 +165,7 @@ export class Broker implements Services {
       store.onImage((image) => this.#followQuotas(image)),
       // Produce and Fetch cannot wait for the authorizer, so it must not begin only when they ask.
       store.onImage(() => void this.access?.authorizer.catchUp(clock)),
+      store.onImage(() => this.#serveErasures()),
       store.problems.add(() => this.#server.problems()),
       sweepTokens(store, clock),
     ];
@@ -184,6 +186,7 @@ export class Broker implements Services {
     for (const { disk } of store.directories) disk.useThreads(() => broker.#setNumber("num.io.threads"));
     warnOfLargeBudget(broker.memory.budget, broker.logger);
     broker.#coordinators.start();
+    broker.#serveErasures();
     return broker;
   }
 
@@ -297,6 +300,11 @@ export class Broker implements Services {
     this.#stopWatching();
     this.sessions.close();
     this.logger.end();
+  }
+
+  /** Erased records have to leave the disk, and streams to expire, without any client. */
+  #serveErasures(): void {
+    if (this.#stopped === null && erasureIds(this.store.image).size > 0) void this.database;
   }
 
   #setNumber(name: "num.io.threads" | "num.network.threads"): number | null {

@@ -56,11 +56,11 @@ export class KeptRecords {
   }
 
   /** Keeps the record at which `walk` stands. */
-  keep(walk: RecordWalk, timestamp: TimestampMs): void {
+  keep(walk: RecordWalk, timestamp: TimestampMs, isTombstone = !walk.hasValue): void {
     this.#unpacked = walk.bytes;
     this.#kept.push(timestamp, walk.start, walk.tailStart, walk.end);
     if (Math.abs(timestamp) > EXACT_TIMESTAMP_MAX) this.#hasExactTimes = false;
-    if (!walk.hasValue) this.hasTombstone = true;
+    if (isTombstone) this.hasTombstone = true;
     if (timestamp > this.#maxTimestamp) this.#maxTimestamp = timestamp;
   }
 

@@ -6,6 +6,8 @@ import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import * as batch from "../../core/model/record_batch.ts";
 import type { Crc32c } from "../../core/model/records.ts";
 import { scans } from "../../io/scans.ts";
+import { latin1Of } from "../../io/text_bytes.ts";
+import { PARTIAL_ERASURE_KEY } from "../erasure/erasure_record.ts";
 import { EXACT_TIMESTAMP_MAX, KeptRecords, emptiedBatch } from "./clean_batch.ts";
 import { groupSegments } from "./clean_groups.ts";
 import { OffsetMap } from "./clean_offset_map.ts";
@@ -421,7 +423,8 @@ class LogCleaning {
     for (let count = 1; walk.next(); count++) {
       if (count % RECORDS_PER_LOOK === 0 && this.#task.pace.isOver) await this.#task.pace.rest();
       const offset = (baseOffset + walk.offsetDelta) as Offset;
-      if (fate.records === "judged") {
+      const isNeeded = walk.isErasure && this.#needsErasure();
+      if (fate.records === "judged" && !isNeeded) {
         const { hasKey, hasValue } = walk;
         const isKnown = hasKey && offset <= map.latestOffset;
         const lastOffsetOfKey = isKnown ? map.get(walk.bytes, walk.keyStart, walk.keyEnd) : (-1 as Offset);
@@ -429,9 +432,16 @@ class LogCleaning {
         if (!keepsRecord(record, map.latestOffset, horizonMs, nowMs)) continue;
       }
       const timestamp = isOfBroker ? maxTimestamp : baseTimestamp + walk.timestampDelta;
-      this.#kept.keep(walk, timestamp as TimestampMs);
+      this.#kept.keep(walk, timestamp as TimestampMs, !walk.hasValue && !isNeeded);
     }
     if (walk.isDamaged) throw reader.damaged("a record is malformed");
+  }
+
+  /** A replica that was away learns from it what to erase. In another topic, that of a whole key is a tombstone. */
+  #needsErasure(): boolean {
+    const { bytes, hasKey, keyEnd, keyStart } = this.#walk;
+    if (!hasKey || this.#task.log.compaction.keepsErasures) return true;
+    return latin1Of(bytes, keyStart, keyEnd) === PARTIAL_ERASURE_KEY;
   }
 
   /** Writes the batch with the kept records only. */

@@ -185,6 +185,11 @@ export class CleanReader {
     return true;
   }
 
+  /** Of the current batch in its file, unless it `isUpgraded`. */
+  get position(): number {
+    return this.#position - this.sizeBytes;
+  }
+
   get baseOffset(): Offset {
     return batch.baseOffsetOf(this.bytes, this.start);
   }

@@ -1,4 +1,6 @@
 import { VarintCursor } from "../../core/base/varint.ts";
+import { latin1Of } from "../../io/text_bytes.ts";
+import { ERASURE_HEADER } from "../erasure/erasure_record.ts";
 
 /**
  * RecordWalk: the records of a batch after unpacking, one at a time and without an object for each; what a
@@ -18,6 +20,7 @@ export class RecordWalk {
   keyStart = 0;
   keyEnd = 0;
   hasValue = false;
+  isErasure = false;
   readonly #cursor = new VarintCursor(new Uint8Array(0), 0, 0);
   #left = 0;
 
@@ -68,8 +71,17 @@ export class RecordWalk {
     const valueBytes = cursor.readVarint();
     this.hasValue = valueBytes >= 0;
     if (cursor.bad || cursor.at + Math.max(0, valueBytes) > this.end) return this.#fail();
+    this.isErasure = !this.hasValue && this.#hasErasureHeader();
     cursor.at = this.end;
     return true;
+  }
+
+  /** As `isErasureRecord` decides. Counts and lengths are stored doubled. */
+  #hasErasureHeader(): boolean {
+    const { at, bytes } = this.#cursor;
+    const end = at + 2 + ERASURE_HEADER.length;
+    if (end > this.end || (bytes[at] !== 2 && bytes[at] !== 4)) return false;
+    return bytes[at + 1] === 2 * ERASURE_HEADER.length && latin1Of(bytes, at + 2, end) === ERASURE_HEADER;
   }
 
   #fail(): boolean {

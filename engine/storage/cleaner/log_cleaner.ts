@@ -165,12 +165,16 @@ export class LogCleaner {
     return true;
   }
 
-  /** See trim_front.ts. Resolves to false if the log is busy, or changes meanwhile. Rejects with KafkaError. */
-  async trimFront(log: Log, offset: Offset): Promise<boolean> {
-    const { environment } = this.#options;
+  /** See trim_front.ts and `rewrite`. */
+  trimFront(log: Log, offset: Offset): Promise<boolean> {
+    return this.rewrite(log, (pace) => trimFront(log, offset, this.#options.environment, pace));
+  }
+
+  /** Runs `work` like a cleaning. False: the log is busy, or has changed meanwhile. Rejects with KafkaError. */
+  async rewrite(log: Log, work: (pace: CleaningPace) => Promise<void>): Promise<boolean> {
     const pace = this.#newPace(1);
     try {
-      await this.#asWorker(this.exclusively(log, pace, () => trimFront(log, offset, environment, pace)));
+      await this.#asWorker(this.exclusively(log, pace, () => work(pace)));
       return true;
     } catch (error) {
       if (error instanceof CleaningAborted) return false;

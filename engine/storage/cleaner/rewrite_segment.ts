@@ -19,31 +19,35 @@ interface RewriteTask {
   beforeSwap(): Promise<unknown>;
 }
 
-/** Replaces one sealed segment with the batches that `fill` adds. Rejects with CleaningAborted or KafkaError. */
-export async function rewriteSegment(
+/**
+ * Replaces adjacent sealed segments with the batches that `fill` adds, unless that resolves to false. Rejects with
+ * CleaningAborted or KafkaError.
+ */
+export async function rewriteSegments(
   task: RewriteTask,
-  old: SealedSegment,
+  group: readonly SealedSegment[],
   neededBytes: number,
-  fill: (output: CleanedOutput) => Promise<void>,
+  fill: (output: CleanedOutput) => Promise<boolean | void>,
 ): Promise<void> {
   const { environment, log, pace } = task;
+  const old = group.at(-1)!;
   if ((await environment.disk.freeBytesSoon(log.dir)) < neededBytes)
     throw new DiskFault("rewrite", old.file.path, "ENOSPC");
   const output = new CleanedOutput({
     environment,
     dir: log.dir,
-    baseOffset: old.baseOffset,
+    baseOffset: group[0]!.baseOffset,
     config: log.config,
     bufferBytes: REWRITE_BUFFER_BYTES,
   });
   let sealed: SealedSegment | null = null;
   try {
     await output.begin();
-    await fill(output);
+    if ((await fill(output)) === false) return;
     sealed = await output.seal(old.nextOffset, old.file);
     for (const file of output.writtenFiles) await pace.during(file.sync());
     await pace.during(task.beforeSwap());
-    const isSwapped = await log.compaction.swap([old], sealed, output.endOffset, task.purgedBelow);
+    const isSwapped = await log.compaction.swap(group, sealed, output.endOffset, task.purgedBelow);
     if (!isSwapped) throw new CleaningAborted("the log changed while its segment was rewritten");
   } finally {
     if (sealed === null || !log.sealedSegments.includes(sealed)) await output.discard();

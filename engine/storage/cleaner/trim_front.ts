@@ -17,7 +17,7 @@ import type { CleanedOutput } from "./clean_output.ts";
 import { CleaningAborted } from "./clean_pace.ts";
 import type { CleaningPace } from "./clean_pace.ts";
 import { CleanReader } from "./clean_reader.ts";
-import { REWRITE_BUFFER_BYTES, copyAborted, rewriteSegment } from "./rewrite_segment.ts";
+import { REWRITE_BUFFER_BYTES, copyAborted, rewriteSegments } from "./rewrite_segment.ts";
 
 /** What the first segment would lose. Throws KafkaError. */
 export function deletedBytesOf({ logStartOffset, readableSegments: [first] }: Log, scanner: HeaderScanner): number {
@@ -63,7 +63,7 @@ export async function trimFront(
   reader.begin(old, position);
   // The swap forgets the old files, so the fsync of their roll must have ended.
   const task = { log, environment, pace, beforeSwap: () => log.flush() };
-  await rewriteSegment(task, old, old.readableBytes - position, async (output) => {
+  await rewriteSegments(task, [old], old.readableBytes - position, async (output) => {
     while (await reader.fill()) {
       guard(old);
       while (reader.next()) {

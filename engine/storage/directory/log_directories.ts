@@ -11,6 +11,7 @@ import type { CleanerSettings } from "../cleaner/log_cleaner.ts";
 import { NO_BROKER_EPOCH } from "./clean_shutdown.ts";
 import { parsePartitionDirectory, partitionDirectoryName } from "../log/directory_names.ts";
 import type { PartitionSource } from "./directory_upkeep.ts";
+import type { CleaningPace } from "../cleaner/clean_pace.ts";
 import type { Log } from "../log/log.ts";
 import type { DirectoryFigures, LogDirectory } from "./log_directory.ts";
 import type { LinkSource } from "./linked_folder.ts";
@@ -409,6 +410,11 @@ export class LogDirectories {
     const [home, { logStartOffset }] = [this.#homeOf(log.topic, log.partition), log];
     await home.persistLogStarts();
     return home.cleaner.trimFront(log, logStartOffset);
+  }
+
+  /** See LogCleaner.rewrite. */
+  rewrite(log: Log, work: (pace: CleaningPace) => Promise<void>): Promise<boolean> {
+    return this.#homeOf(log.topic, log.partition).cleaner.rewrite(log, work);
   }
 
   async checkSpace(): Promise<void> {

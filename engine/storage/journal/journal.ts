@@ -194,6 +194,11 @@ export class Journal implements Syncer {
     await this.#pair?.settleOther();
   }
 
+  async wipe(): Promise<void> {
+    await this.#alone(async () => void (!this.#isClosed && (await this.#pair?.wipeWhenVoid())));
+    await this.retire();
+  }
+
   release(dir: string): Soon<void> {
     const isNamed = this.#pair?.names(dir) === true;
     if (!isNamed) return;

@@ -49,6 +49,7 @@ export class JournalFile {
   /** A block at `#durableBytes` has failed, and may be whole all the same. */
   #hasFailed = false;
   #isVoid = true;
+  #mustWipe = false;
   #writtenBytes = 0;
   #growsTo = 0;
 
@@ -164,11 +165,25 @@ export class JournalFile {
     await this.#receipts.begin(next);
     // A reader without the receipts, such as an earlier release, knows a void file by its first page.
     await this.#file.writeDurably({ pages: zeroPage(), zeroBytes: 0, position: 0 });
+    if (this.#mustWipe) await this.#wipe();
     this.#use = next;
     this.#position = this.#durableBytes = 0;
     this.#isSpoiled = false;
     this.#isVoid = true;
     this.dirs.clear();
+  }
+
+  /** Removes the bytes of its blocks, now or at the next `void`. */
+  async wipeWhenVoid(): Promise<void> {
+    this.#mustWipe = true;
+    if (this.#isVoid) await this.#wipe();
+  }
+
+  async #wipe(): Promise<void> {
+    this.#writtenBytes = Math.min(this.#writtenBytes, PAGE_BYTES);
+    await this.#file.truncateSoon(this.#writtenBytes);
+    await this.#file.sync();
+    this.#mustWipe = false;
   }
 
   /** Frees the space of a void file beyond `bytes`. */

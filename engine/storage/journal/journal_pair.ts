@@ -105,6 +105,12 @@ export class JournalPair {
     for (const file of [this.current, this.#other]) await file.shrinkTo(bytes);
   }
 
+  async wipeWhenVoid(): Promise<void> {
+    await this.settleOther();
+    this.#isOtherPrefilled = false;
+    for (const file of [this.current, this.#other]) if (!this.#isStopped) await file.wipeWhenVoid();
+  }
+
   async remove(): Promise<void> {
     await this.settleOther();
     for (const file of [this.current, this.#other]) await file.remove();

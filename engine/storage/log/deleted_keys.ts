@@ -18,6 +18,8 @@ import type { Soon } from "../../io/disk.ts";
 import { andThen } from "../../io/file_steps.ts";
 import { scans } from "../../io/scans.ts";
 import { latin1Of } from "../../io/text_bytes.ts";
+import { streamOf } from "../erasure/companions.ts";
+import type { Erasures } from "../erasure/erasures.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
 import { whenLoaded } from "../segment/pending_read.ts";
 import { positionOf } from "../segment/segment_lookup.ts";
@@ -71,6 +73,23 @@ export class DeletedKeys {
     while (this.#updating !== null) await this.#updating.catch(ignore);
     [this.#cached, this.#savedTo] = [null, -1];
     if (this.#log.isOpen) await this.#log.disk.removeLater(this.#path);
+  }
+
+  /** Removes erased keys from the file. Nobody misses an erased record. Rejects with KafkaError. */
+  async forget(erasures: Erasures): Promise<void> {
+    if (erasures.isEmpty || (await this.#log.disk.statSoon(this.#path)) === null) return;
+    const note = await this.#noteBelow(this.#log.logStartOffset);
+    const long = new Set(erasures.notes.flatMap((each) => ("key" in each ? each.key.slice(0, KEY_BYTES_MAX) : [])));
+    for (const [name, offset] of note.newest) {
+      // A name that was cut short may stand for other keys too.
+      const isCut = name.length === KEY_BYTES_MAX && (long.has(name) || long.has(streamOf(name)));
+      if (isCut) note.from = Math.max(note.from, offset + 1);
+      if (isCut || erasures.hides(name, offset)) note.newest.delete(name);
+    }
+    while (this.#updating !== null) await this.#updating.catch(ignore);
+    await (this.#updating = this.#save(note)
+      .then(() => note)
+      .finally(() => (this.#updating = null)));
   }
 
   /** Called before the batches below `end` leave the disk. A fault costs only the evidence, not the deletion. */

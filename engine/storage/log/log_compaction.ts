@@ -14,6 +14,8 @@ export class LogCompaction {
   settledSwapCount = 0;
   /** An embedded database sets it: see SpentMarkers. */
   dropsSpentMarkers = false;
+  /** Its topic has an erasure ID. */
+  keepsErasures = false;
   /** The cleaner purges no tombstone or transaction marker from this offset on. A leader sets it for its followers. */
   purgeLimit: () => number = NO_LIMIT;
   readonly #parts: LogParts;
@@ -41,6 +43,11 @@ export class LogCompaction {
     if (replica === null || !log.isOpen) return;
     await replica.persistPurgedBelow(Math.max(offset, this.#purgedBelow) as Offset);
     this.#purgedBelow = Math.max(offset, this.#purgedBelow) as Offset;
+  }
+
+  /** Afterwards the journal has no byte of what was appended before. */
+  async wipeJournal(): Promise<void> {
+    await this.#parts.environment.syncer.wipe?.();
   }
 
   /** Completes a swap that a fault interrupted. A caller does this before it writes another segment. */

@@ -16,7 +16,7 @@ import type { SealedSegment } from "../segment/sealed_segment.ts";
 import type { AbortedTransaction } from "../segment/txn_index.ts";
 import { NoGoodCopy, copyBatches } from "./copy_stream.ts";
 import type { CopiedBatch, Copy, CopySource } from "./copy_stream.ts";
-import { copyAborted, rewriteSegment } from "../cleaner/rewrite_segment.ts";
+import { copyAborted, rewriteSegments } from "../cleaner/rewrite_segment.ts";
 
 export interface RecopyTask {
   readonly environment: LogEnvironment;
@@ -92,7 +92,7 @@ async function replace(task: RecopyTask, old: SealedSegment, open: OpenTransacti
   const { environment } = task;
   guard(task, old);
   const purgedBelow = (task.isCompacted ? old.nextOffset : 0) as Offset;
-  await rewriteSegment({ ...task, purgedBelow }, old, old.readableBytes, async (output) => {
+  await rewriteSegments({ ...task, purgedBelow }, [old], old.readableBytes, async (output) => {
     if (open === null) copyAborted(old, output);
     for await (const run of batchesOf(task, old)) {
       if (environment.gate.isExhausted) throw new DiskFault("repair", old.file.path, "ENOSPC");

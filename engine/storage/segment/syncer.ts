@@ -144,6 +144,8 @@ export interface Syncer {
    * from here on brings them back. Rejects with a DiskFault.
    */
   retire(): Promise<void>;
+  /** Like `retire`, and also removes those bytes from the journal's files. */
+  wipe?(): Promise<void>;
   /** Like `retire`, for the directory of a log that is no longer open. It is done at once if no entry names that. */
   release(dir: string): Soon<void>;
   /** All logs are closed, and their files synced: leaves nothing behind. Rejects with a DiskFault. */

@@ -40,3 +40,15 @@ export async function nodes(brokers: number, properties = {}) {
   const kit = await testBroker({ brokers, properties });
   return { kit, target: `kafka://${kit.bootstrapServers}`, [Symbol.asyncDispose]: () => kit.close() };
 }
+
+/** Like `nodes`, with all their data directories below `dir`. */
+export async function nodesIn(brokers: number, properties = {}) {
+  const [dir, before] = [mkdtempSync(join(tmpdir(), "millrace-nodes-")), process.env["TMPDIR"]];
+  process.env["TMPDIR"] = dir;
+  const started = await nodes(brokers, properties).finally(() => {
+    if (before === undefined) delete process.env["TMPDIR"];
+    else process.env["TMPDIR"] = before;
+  });
+  const close = () => started.kit.close().then(() => rmSync(dir, { recursive: true }));
+  return { ...started, dir, [Symbol.asyncDispose]: close };
+}

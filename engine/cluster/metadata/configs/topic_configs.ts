@@ -18,6 +18,9 @@ import { changedNames } from "./changed_names.ts";
  * survives, and hinders nobody who alters the topic's other configs with Kafka.
  */
 const UNKNOWN_TO_KAFKA: ReadonlySet<string> = new Set([BATCH_CHECK_CONFIG, FLUSH_MODE_CONFIG, ...REGISTRY_CONFIGS]);
+/** Recorded in the same way, but not one of the topic's configs: no request shows it, changes it or takes it back. */
+export const ERASURE_ID_CONFIG = "millrace.erasure.id";
+const RECORDED_BY_ID = UNKNOWN_TO_KAFKA.union(new Set([ERASURE_ID_CONFIG]));
 const OF_ONE_TOPIC = ".topic.";
 const ALL_BROKERS = "";
 
@@ -50,6 +53,23 @@ export function configUnknownToKafka(image: MetadataImage, topic: TopicImage, na
   return image.configs(ConfigResourceType.BROKER, ALL_BROKERS).get(recordedName(name, topic.id));
 }
 
+/** Null until something is erased in the topic, or is to expire. */
+export function erasureIdOf(image: MetadataImage, topicId: Uuid): string | null {
+  return erasureIds(image).get(topicId) ?? null;
+}
+
+const ERASURE_IDS = new WeakMap<ReadonlyMap<string, string>, ReadonlyMap<Uuid, string>>();
+
+/** By topic ID. */
+export function erasureIds(image: MetadataImage): ReadonlyMap<Uuid, string> {
+  return ERASURE_IDS.getOrInsertComputed(image.configs(ConfigResourceType.BROKER, ALL_BROKERS), erasureIdsIn);
+}
+
+function erasureIdsIn(recorded: ReadonlyMap<string, string>): ReadonlyMap<Uuid, string> {
+  const names = recorded.keys().filter((name) => name.startsWith(ERASURE_ID_CONFIG + OF_ONE_TOPIC));
+  return new Map(names.map((name) => [topicIdIn(name)!, recorded.get(name)!]));
+}
+
 /** The record that sets (or with null takes back) a config of a topic. */
 export function topicConfigRecord(
   topicName: string,
@@ -57,7 +77,7 @@ export function topicConfigRecord(
   name: string,
   value: string | null,
 ): MetadataRecord {
-  if (UNKNOWN_TO_KAFKA.has(name)) {
+  if (RECORDED_BY_ID.has(name)) {
     return configRecord(ConfigResourceType.BROKER, ALL_BROKERS, recordedName(name, topicId), value);
   }
   return configRecord(ConfigResourceType.TOPIC, topicName, name, value);
@@ -65,7 +85,7 @@ export function topicConfigRecord(
 
 /** What has to be taken back, beside the topic itself, when a topic is deleted. */
 export function topicRemovalRecords(image: MetadataImage, topicId: Uuid): MetadataRecord[] {
-  return unknownToKafka(image, topicId).map(([name]) =>
+  return unknownToKafka(image, topicId, RECORDED_BY_ID).map(([name]) =>
     configRecord(ConfigResourceType.BROKER, ALL_BROKERS, recordedName(name, topicId), null));
 }
 
@@ -116,15 +136,15 @@ function recordedName(name: string, topicId: Uuid): string {
 /** The topic that a broker config of this name is about, or null. */
 function topicIdIn(name: string): Uuid | null {
   const at = name.lastIndexOf(OF_ONE_TOPIC);
-  if (at < 0 || !UNKNOWN_TO_KAFKA.has(name.slice(0, at))) return null;
+  if (at < 0 || !RECORDED_BY_ID.has(name.slice(0, at))) return null;
   return name.slice(at + OF_ONE_TOPIC.length) as Uuid;
 }
 
-function unknownToKafka(image: MetadataImage, topicId: Uuid): [name: string, value: string][] {
+function unknownToKafka(image: MetadataImage, topicId: Uuid, names = UNKNOWN_TO_KAFKA): [string, string][] {
   const recorded = image.configs(ConfigResourceType.BROKER, ALL_BROKERS);
   const found: [string, string][] = [];
   if (!hasConfigsOfTopics(recorded)) return found;
-  for (const name of UNKNOWN_TO_KAFKA) {
+  for (const name of names) {
     const value = recorded.get(recordedName(name, topicId));
     if (value !== undefined) found.push([name, value]);
   }

@@ -23,7 +23,14 @@ import type { Outcome, PlanContext, Steps } from "./plan.ts";
 import { DONE, Refusal, attempt, refused, separateDuplicates, stepOf, withResults } from "./plan.ts";
 import type { MetadataRecord } from "../records.ts";
 import { securityChangesRefusal } from "../security_changes.ts";
-import { configRecord, isOfOneTopic, ownTopicConfigs, topicConfigRecord } from "../configs/topic_configs.ts";
+import {
+  ERASURE_ID_CONFIG,
+  configRecord,
+  erasureIdOf,
+  isOfOneTopic,
+  ownTopicConfigs,
+  topicConfigRecord,
+} from "../configs/topic_configs.ts";
 import { tieringRefusal } from "../../../core/config/tiering_config.ts";
 import { SettingsBudget } from "./settings_budget.ts";
 
@@ -132,6 +139,8 @@ interface Target {
 
 /** The name of the values that all brokers have. */
 const ALL_BROKERS = "";
+
+const ERASURE_ID = /^[\w-]{22}$/;
 
 const REPEATED = refused(ErrorCode.INVALID_REQUEST, "Each resource must appear at most once.");
 
@@ -258,11 +267,16 @@ function planTopicChanges(
   changes: Changes,
   after: Values,
 ): MetadataRecord[] {
+  const [topic, erasureId] = [image.topic(target.resourceName), changes.get(ERASURE_ID_CONFIG)];
+  if (topic !== undefined && changes.size === 1 && erasureId != null && ERASURE_ID.test(erasureId)) {
+    // Erasures that name an earlier ID would no longer count.
+    if (erasureIdOf(image, topic.id) !== null) return [];
+    return [topicConfigRecord(topic.name, topic.id, ERASURE_ID_CONFIG, erasureId)];
+  }
   const refusal = topicConfigsRefusal(config, after, changes.keys(), target.values) ??
     internalTieringRefusal(target.resourceName, changes) ??
     internalConfigRefusal(target.resourceName, config.logConfig(target.values), config.logConfig(after));
   if (refusal !== null) throw new Refusal(ErrorCode.INVALID_CONFIG, refusal);
-  const topic = image.topic(target.resourceName);
   if (topic === undefined) {
     const text = `The topic '${target.resourceName}' does not exist.`;
     throw new Refusal(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, text);

@@ -36,6 +36,8 @@ export const QueryKind = {
    * replica notes the keys that it deletes, and so does a witness that gets this query.
    */
   MISSED_NOTHING: 3,
+  /** Up to `count` erasures from `from` on that the leader has not purged. Each is a record whose value is JSON. */
+  ERASURES: 4,
 } as const;
 
 /** In place of a record's offset. */
@@ -112,16 +114,20 @@ export const keyLookupResponse = message({
       nowMs: int64({ default: 0 }),
       /** How far the index is built. */
       indexedTo: int64({ default: 0 }),
+      /** The topic has an erasure ID, so a scan has to ask for ERASURES. */
+      hasErasures: bool({ default: false }),
       found: array(record()),
       results: array({
         /** REQUEST_TIMED_OUT means to ask again. */
         errorCode: int16(),
         errorMessage: string({ default: "" }),
         records: array(record()),
-        /** HISTORY and KEYS have reached the end of their range, or MISSED_NOTHING is true. */
+        /** The query has reached the end of its range, or MISSED_NOTHING is true. */
         isComplete: bool({ default: false }),
         /** KEYS: the bound that replaces the near end of the range. */
         nextKey: nullableBytes({ default: null }),
+        /** ERASURES: the leader has purged those below it. */
+        purgedBelow: int64({ default: 0 }),
       }),
     }),
   }),

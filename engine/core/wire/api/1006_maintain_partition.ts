@@ -1,9 +1,9 @@
 /**
- * MaintainPartition (1006): runs a database's upkeep on a partition's leader. Kafka has no such API.
+ * MaintainPartition (1006): runs a database's upkeep on a replica, mostly the leader. Kafka has no such API.
  *
  * Version 0, flexible.
  */
-import { bool, int8, int16, int32, message, string, uuid } from "../schema.ts";
+import { array, bool, int8, int16, int32, int64, message, string, uuid } from "../schema.ts";
 
 export const Upkeep = {
   /** Starts retention and compaction. */
@@ -13,6 +13,10 @@ export const Upkeep = {
   DROP_INDEX: 2,
   /** Gives up the space that a database keeps for deletions on a full disk. */
   FREE_RESERVE: 3,
+  /** Gives the topic an erasure ID, if it has none. */
+  ALLOW_ERASURE: 4,
+  /** On any replica: removes the bytes of what was erased below `offset`. The client repeats it while it runs. */
+  PURGE: 5,
 } as const;
 
 export const maintainPartitionRequest = message({
@@ -22,7 +26,7 @@ export const maintainPartitionRequest = message({
   versions: "0",
   flexible: "0+",
   listeners: ["broker"],
-  fields: () => ({ topicId: uuid(), partition: int32(), upkeep: int8() }),
+  fields: () => ({ topicId: uuid(), partition: int32(), upkeep: int8(), offset: int64({ default: 0 }) }),
 });
 
 export const maintainPartitionResponse = message({
@@ -36,5 +40,9 @@ export const maintainPartitionResponse = message({
     errorCode: int16(),
     errorMessage: string({ default: "" }),
     isRunning: bool({ default: false }),
+    erasureId: string({ default: "" }),
+    /** PURGE: why some bytes are left. */
+    left: array(string()),
+    rewrittenBytes: int64({ default: 0 }),
   }),
 });

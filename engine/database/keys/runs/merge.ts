@@ -1,4 +1,6 @@
 /** Size-tiered merging, which keeps the number of runs logarithmic in the number of records. */
+import type { BinaryKey } from "../index_part.ts";
+import type { RecordLocation } from "../record_location.ts";
 import { compareBytes } from "./block.ts";
 import type { Run, RunSummary } from "./run.ts";
 import type { RunCursor } from "./run_cursor.ts";
@@ -27,8 +29,16 @@ export function planMerge(runs: readonly (RunSummary | null)[], logStartOffset: 
   return oldest != null && 2 * logStartOffset > oldest.firstOffset + oldest.lastOffset ? [0, 1] : null;
 }
 
-/** Leaves out the entries below `logStartOffset`, and yields after each short step. */
-export function* mergeRuns(runs: readonly Run[], logStartOffset: number, store: RunStore): Generator<void, Run> {
+/** Returns the entry's new location, or null to leave it out. */
+export type EntryChange = (key: BinaryKey, location: RecordLocation) => RecordLocation | null;
+
+/** Leaves out the entries below `logStartOffset`, and yields after each short step. Returns null if none is left. */
+export function* mergeRuns(
+  runs: readonly Run[],
+  logStartOffset: number,
+  store: RunStore,
+  change?: EntryChange,
+): Generator<void, Run | null> {
   const writer = new RunWriter(
     store,
     runs.reduce((sum, { summary }) => sum + summary.keyCount, 0),
@@ -37,10 +47,12 @@ export function* mergeRuns(runs: readonly Run[], logStartOffset: number, store: 
   const queue = runs.map((run, age) => ({ cursor: run.newCursor(), age })).filter(({ cursor }) => cursor.next());
   queue.sort((one, other) => compare(other, one));
   while (queue.length > 0) {
-    for (let count = 0; count < ENTRIES_PER_STEP && queue.length > 0; count++) takeNext(queue, logStartOffset, writer);
+    for (let count = 0; count < ENTRIES_PER_STEP && queue.length > 0; count++) {
+      takeNext(queue, logStartOffset, writer, change);
+    }
     yield;
   }
-  return writer.finish();
+  return writer.isEmpty ? null : writer.finish();
 }
 
 interface Input {
@@ -48,11 +60,12 @@ interface Input {
   readonly age: number;
 }
 
-function takeNext(queue: Input[], logStartOffset: number, writer: RunWriter): void {
+function takeNext(queue: Input[], logStartOffset: number, writer: RunWriter, change: EntryChange | undefined): void {
   let at = queue.length - 1;
   const input = queue[at]!;
   const { block, entry, location } = input.cursor;
-  if (location.offset >= logStartOffset) writer.add(block.bytes, block.keyStart(entry), block.keyEnd(entry), location);
+  const kept = location.offset < logStartOffset ? null : change ? change(input.cursor.key, location) : location;
+  if (kept !== null) writer.add(block.bytes, block.keyStart(entry), block.keyEnd(entry), kept);
   if (!input.cursor.next()) return void queue.pop();
   for (; at > 0 && compare(queue[at - 1]!, input) < 0; at--) queue[at] = queue[at - 1]!;
   queue[at] = input;

@@ -30,6 +30,10 @@ export class RunWriter {
     this.#filter = BloomFilter.forKeys(keyCountMax);
   }
 
+  get isEmpty(): boolean {
+    return this.#keyCount === 0;
+  }
+
   add(key: Uint8Array, start: number, end: number, location: RecordLocation): void {
     const blocks = this.#blocks;
     const { bytes, count, length } = blocks;

@@ -5,8 +5,8 @@ import { KafkaError } from "../../../core/model/errors.ts";
 import { AwakeTime } from "../../../io/async/awake_time.ts";
 import type { Lifetime } from "../../../io/async/lifetime.ts";
 import { keepingAlive } from "../../../io/keep_alive.ts";
-import type { Machine } from "../../../database/machine.ts";
 import { OpenPartition, closedError } from "../../../database/open_partition.ts";
+import type { PartitionContext } from "../../../database/open_partition.ts";
 
 const POLL_MS = 20;
 const PASSES_MAX = 1_000;
@@ -20,10 +20,14 @@ export class ForeignPartition extends OpenPartition<ReadOnlyPartition> {
   /** All reads share it, so that only the first ones wait for a transaction that nobody ends. */
   #stall: { readonly offset: number; readonly time: AwakeTime } | null = null;
 
-  constructor(partition: ReadOnlyPartition, directory: ForeignDirectory, machine: Machine, lifetime: Lifetime) {
-    super(partition, { machine, lifetime, transactionMsMax: SILENCE_MS_MAX });
+  constructor(
+    partition: ReadOnlyPartition,
+    directory: ForeignDirectory,
+    context: Omit<PartitionContext, "transactionMsMax">,
+  ) {
+    super(partition, { ...context, transactionMsMax: SILENCE_MS_MAX });
     this.#directory = directory;
-    this.#lifetime = lifetime;
+    this.#lifetime = context.lifetime;
   }
 
   /** The files do not say who wrote a record, so every plain or committed one counts as acknowledged. */

@@ -18,13 +18,23 @@ import { applyConfigs, existingTopic, throwRefusal } from "../../../database/top
 import { planBatches } from "../../../database/writes/batches.ts";
 import { EndOffsetCondition, LastOffsetCondition } from "../../../database/writes/conditions.ts";
 import type { PartitionCondition } from "../../../database/writes/conditions.ts";
-import type { Deletion, PositionSave } from "../../../database/writes/write.ts";
+import type { Deletion, PositionSave, Write } from "../../../database/writes/write.ts";
 import { Lifetime } from "../../../io/async/lifetime.ts";
 import { ignore } from "../../../io/async/wait.ts";
 import type { DatabaseBackup, DatabaseBackupOptions } from "../api.ts";
-import type { Backend, Condition, KeyDeletion, PlannedWrite, Save, Target, TopicWish } from "../backend.ts";
+import type {
+  Backend,
+  Condition,
+  KeyDeletion,
+  PlannedWrite,
+  Save,
+  StreamChange,
+  Target,
+  TopicWish,
+} from "../backend.ts";
 import type * as Backup from "../backup.ts";
 import type { Link } from "../remote/link.ts";
+import { planChanges } from "../streams/plan_changes.ts";
 import type * as LocalServers from "./local_server.ts";
 import { LocalTarget } from "./local_target.ts";
 import { LocalTopic, sourceOf } from "./local_topic.ts";
@@ -81,7 +91,10 @@ export class LocalBackend implements Backend, LocalTopicContext {
       store === null ? readOnlyTopic(engine, name) : await existingTopic(store, name, partitionCount, ofNew);
     verify(topic.partitions.length);
     if (store !== null) await applyConfigs(store, topic, configs ?? {});
-    return new LocalTopic(this, topic, await engine.openTopic(topic));
+    const sources = await engine.openTopic(topic);
+    // A short program must not read what has expired while nothing was running.
+    if (engine instanceof SharedEngine) await engine.eraser.expireNow(sources.map(owned));
+    return new LocalTopic(this, topic, sources);
   }
 
   topicNames(): string[] {
@@ -97,12 +110,13 @@ export class LocalBackend implements Backend, LocalTopicContext {
     return true;
   }
 
-  write({ conditions, deletions, records, saves }: PlannedWrite): Promise<RecordAddress[]> {
+  write({ changes, conditions, deletions, records, saves }: PlannedWrite): Promise<RecordAddress[]> {
     return this.owner.writer.write({
       batches: planBatches(records, ownedOf, this.machine.clock.wallMs()),
       conditions: conditions.map(conditionOf),
       saves: saves.map(saveOf),
       deletions: deletions.map(deletionOf),
+      late: changes && lateOf(changes),
     });
   }
 
@@ -139,6 +153,13 @@ function conditionOf(condition: Condition): PartitionCondition {
 
 function saveOf(save: Save): PositionSave {
   return (save.position.topic as LocalTopic).planSave(save);
+}
+
+function lateOf(changes: readonly StreamChange[]): Write["late"] {
+  return {
+    topics: changes.map(({ topic }) => (topic as LocalTopic).sources),
+    plan: async () => (await planChanges(changes)).map(({ input, target }) => ({ input, target: ownedOf(target) })),
+  };
 }
 
 function deletionOf({ key, target, timestamp, topic }: KeyDeletion): Deletion {

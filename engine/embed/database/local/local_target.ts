@@ -1,8 +1,10 @@
 import { KafkaError } from "../../../core/model/errors.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../../../core/model/offsets.ts";
+import type { Engine } from "../../../database/engine.ts";
 import type { KeyVersion } from "../../../database/key_lookup.ts";
 import { KeyPrefix } from "../../../database/keys/index_part.ts";
 import type { LatestOfKey, SearchKey } from "../../../database/keys/index_part.ts";
+import type { ErasurePage } from "../../../database/keys/key_index.ts";
 import type { KeyPage } from "../../../database/keys/key_pages.ts";
 import { latestRecordOf } from "../../../database/keys/latest_record.ts";
 import type { Watch } from "../../../database/keys/pending_keys.ts";
@@ -20,10 +22,13 @@ import { skipToRecord } from "../../../storage/log/next_record.ts";
 import { deleteRecords } from "../../delete_records.ts";
 import type { Chunks, KeyEntry, KeysQuery, Range, Target } from "../backend.ts";
 import { BUFFER_BYTES_MIN } from "../reads/read_ranges.ts";
+import { ErasedView } from "../streams/erased_view.ts";
+import type { ErasureSource } from "../streams/erased_view.ts";
 import { CommittedKeys } from "./committed_keys.ts";
 
 /** What the partitions of one handle share. */
 export interface LocalContext {
+  readonly engine: Engine;
   /** Stops when the handle starts to close. */
   readonly lifetime: Lifetime;
   /** Throws UsageError if the database is read-only. */
@@ -31,10 +36,12 @@ export interface LocalContext {
 }
 
 /** A partition in this process, as one handle sees it. */
-export class LocalTarget implements Target {
+export class LocalTarget implements Target, ErasureSource {
   readonly source: OpenPartition;
   readonly name: string;
   readonly index: number;
+  readonly erased: ErasedView;
+  readonly servingEpoch = 0;
   readonly #context: LocalContext;
   #reader: LogReader | null = null;
   #committedKeys: CommittedKeys | null = null;
@@ -44,6 +51,22 @@ export class LocalTarget implements Target {
     this.name = source.name;
     this.index = source.partition.index;
     this.#context = context;
+    this.erased = new ErasedView(this, source.machine.clock);
+  }
+
+  get hasErasures(): boolean {
+    return this.source.erasureId !== null;
+  }
+
+  /** A reader in another process reads the metadata again. */
+  renew(): void {
+    this.#context.engine.currentImage();
+  }
+
+  pendingErasures(from: number): Soon<ErasurePage> {
+    this.refresh();
+    const end = Math.max(this.stableOffset, this.source.acknowledgedEnd);
+    return this.source.withIndex((index) => index.erasures(from, Infinity, end));
   }
 
   get startOffset(): number {
@@ -64,6 +87,10 @@ export class LocalTarget implements Target {
 
   locate(key: SearchKey): Soon<KeyVersion | null> {
     return this.source.withIndex((index) => index.locate(key));
+  }
+
+  async holds(key: SearchKey): Promise<boolean> {
+    return (await this.source.withIndex((index) => index.untilSettled(key))) !== null;
   }
 
   latest(key: SearchKey, wantsText: boolean): Soon<FetchedRecord | null> {
@@ -92,8 +119,9 @@ export class LocalTarget implements Target {
   }
 
   async *readKey({ from, skipsDeleted, to, wantsText }: Range, key: SearchKey, isReverse: boolean): Chunks {
+    const erased = this.erased.current;
     for await (const record of readKey(this.source, { key, from, to, isReverse, skipsDeleted, wantsText })) {
-      yield { partition: this.index, records: [record] };
+      yield { partition: this.index, records: [record], erased };
     }
   }
 

@@ -2,7 +2,7 @@ import type { MetadataImage, TopicImage } from "../../../cluster/metadata/image.
 import type { Uuid } from "../../../core/base/uuid.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
-import type { Engine } from "../../../database/engine.ts";
+import { ensureErasureId } from "../../../database/erasure/erasure_id.ts";
 import type { OpenPartition } from "../../../database/open_partition.ts";
 import { owned } from "../../../database/owned_partition.ts";
 import { cleanUp } from "../../../database/space/clean_up.ts";
@@ -13,14 +13,16 @@ import type { PositionSave } from "../../../database/writes/write.ts";
 import type { Stop } from "../../../io/async/wait.ts";
 import type { Cancel } from "../../../io/clock.ts";
 import { positionEpoch, positionOffset } from "../../../server/coordinators/group/committed_offset.ts";
+import type { PurgeResult } from "../api.ts";
 import type { BackendTopic, Place, Position, Save, Target } from "../backend.ts";
+import { purgeResultOf } from "../streams/purge_result.ts";
+import type { PartitionOutcome } from "../streams/purge_result.ts";
 import { ForeignPartition, withWholeWrites } from "./foreign_partition.ts";
 import type { LocalContext, LocalTarget } from "./local_target.ts";
 
 const NO_WAIT = { aborted: true };
 
 export interface LocalTopicContext extends LocalContext {
-  readonly engine: Engine;
   targetOf(source: OpenPartition): LocalTarget;
 }
 
@@ -111,6 +113,27 @@ export class LocalTopic implements BackendTopic {
     const { reclaimer, store } = this.#context.owner;
     spendReserveIfFull(store);
     for (const { source } of this.all) await cleanUp(store, reclaimer, owned(source));
+  }
+
+  erasureId(): Promise<string> {
+    const { machine, store } = this.#context.owner;
+    return ensureErasureId(store, this, machine.random);
+  }
+
+  async purge(onProgress: (partitionsDone: number) => void): Promise<PurgeResult> {
+    const { eraser, store } = this.#context.owner;
+    const outcomes: PartitionOutcome[] = [];
+    spendReserveIfFull(store);
+    for (const { index: partition, source } of this.all) {
+      const target = owned(source);
+      await target.lastWrite;
+      const outcome =
+        target.erasureId === null
+          ? { left: [], rewrittenBytes: 0 }
+          : await eraser.purgeNow(target, target.partition.log.logEndOffset);
+      onProgress(outcomes.push({ ...outcome, partition, nodeId: store.nodeId }));
+    }
+    return purgeResultOf(outcomes);
   }
 
   async dropIndex(): Promise<void> {

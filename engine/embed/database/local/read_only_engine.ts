@@ -141,6 +141,6 @@ export class ReadOnlyEngine implements Engine {
       { ...machine, disk, directory, topic, index, isRefreshManual: true, decision: this.#decisions.current },
       this.image,
     );
-    return new ForeignPartition(partition, directory, machine, this.#lifetime);
+    return new ForeignPartition(partition, directory, { machine, lifetime: this.#lifetime, image: () => this.image });
   }
 }

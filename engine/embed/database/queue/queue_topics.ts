@@ -28,6 +28,7 @@ export function joined(one: PlannedWrite, other: PlannedWrite): PlannedWrite {
     records: [...one.records, ...other.records],
     conditions: [...one.conditions, ...other.conditions],
     deletions: [...one.deletions, ...other.deletions],
+    changes: one.changes && other.changes ? [...one.changes, ...other.changes] : (one.changes ?? other.changes),
     saves: [...one.saves, ...other.saves],
   };
 }

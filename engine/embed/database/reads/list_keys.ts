@@ -71,6 +71,7 @@ async function* sourcesOf<Item>(
   topic.stored.refresh();
   const { ends, targets } = await awaited(topic.withEnds(partition === undefined ? null : topic.at(partition), signal));
   const merge = new KeyMerge({ targets, ends, range, limit, withRecords, stop: signal });
+  const erased = new Map(targets.map((target) => [target, target.erased.current]));
   const turn = new Turn(session.backend.machine.clock);
   let [left, upcoming]: [number, Soon<Item | null>] = [limit, null];
   const next = (): Item | null => {
@@ -79,6 +80,7 @@ async function* sourcesOf<Item>(
     while (upcoming === null) {
       const found = merge.next();
       if (found === null) return null;
+      if (erased.get(found.target)!.hidesBinary(found.entry[0], found.entry[1].offset)) continue;
       const isInPlace = targets.length === 1 || (!found.isShared && found.target === routeOf(topic, found));
       upcoming = isInPlace ? itemOf(found) : newestAnywhere(topic, found).then((newest) => newest && itemOf(newest));
     }

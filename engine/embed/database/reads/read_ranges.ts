@@ -3,6 +3,8 @@ import { KeyPrefix } from "../../../database/keys/index_part.ts";
 import type { SearchKey } from "../../../database/keys/index_part.ts";
 import type { FetchedRecord } from "../../../database/records.ts";
 import { Stopped, allOf } from "../../../io/async/wait.ts";
+import { COMPANION_MARK } from "../../../storage/erasure/companions.ts";
+import { isInternalRecord } from "../../../storage/erasure/erasure_record.ts";
 import type { Chunk, Chunks, Range } from "../backend.ts";
 
 /** The read buffers of all partitions of one read. */
@@ -18,11 +20,29 @@ export function readRanges(ranges: readonly Range[], isReverse: boolean): Chunks
     const { key, target } = range;
     const scan = (rest = range): Chunks => {
       const all = isReverse ? readBackwards(rest, bufferBytes) : target.readForwards(rest, bufferBytes);
-      return key === null ? all : matching(all, key, rest);
+      return withoutErased(key === null ? all : matching(all, key, rest), rest);
     };
     return key === null || key instanceof KeyPrefix ? scan() : target.readKey(range, key, isReverse, scan);
   });
   return sources.length === 1 ? sources[0]! : mergeByTimestamp(sources, isReverse);
+}
+
+/** Also leaves out erasure records, and companions unless the range asks for one. */
+async function* withoutErased(chunks: Chunks, { from, isLive, key, stop, target, to }: Range): Chunks {
+  if (from >= to) return;
+  const { erased: view } = target;
+  const [erased, startMs] = [view.current, view.nowMs];
+  const wantsCompanion = key?.binary.includes(COMPANION_MARK) === true && !(key instanceof KeyPrefix);
+  const isHidden = (record: FetchedRecord): boolean =>
+    (isInternalRecord(record) && !wantsCompanion) || erased.hides(record.key, record.offset);
+  // Before the first read, or a purge in between would hide an erasure whose records that read has.
+  if (isLive !== true) await view.catchUp();
+  for await (const { partition, records: all } of chunks) {
+    if (view.isStale(startMs)) await view.renew();
+    const records = all.some(isHidden) ? all.filter((record) => !isHidden(record)) : all;
+    if (records.length > 0) yield { partition, records, erased };
+    else if (stop.aborted) throw new Stopped();
+  }
 }
 
 async function* matching(chunks: Chunks, wanted: SearchKey, { stop }: Range): Chunks {
@@ -98,11 +118,11 @@ async function* mergeByTimestamp(sources: readonly Chunks[], isReverse: boolean)
   try {
     await allOf(sources.map(refill));
     for (let cursor = queue.pop(); cursor !== undefined; cursor = queue.pop()) {
-      const { partition, records } = cursor.chunk;
+      const { records } = cursor.chunk;
       const [start, rival] = [cursor.at, queue.at(-1)];
       do cursor.at++;
       while (cursor.at < records.length && (rival === undefined || isBefore(cursor, rival)));
-      yield { partition, records: records.slice(start, cursor.at) };
+      yield { ...cursor.chunk, records: records.slice(start, cursor.at) };
       if (cursor.at < records.length) enqueue(cursor);
       else await refill(cursor.source);
     }

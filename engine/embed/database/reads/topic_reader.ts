@@ -110,10 +110,13 @@ export class TopicReader {
     const removeReader = from instanceof StoredPosition ? from.state.addReader(new Map(starts)) : null;
     const deliveredEnds: number[] = [];
     try {
-      for await (const { partition: index, records } of chunks) {
+      for await (const { erased, partition: index, records } of chunks) {
         let at = 0;
         if (from instanceof StoredPosition && records.length > 0) from.noteChunk(index, records);
         const next = (): AnyRecord | null => {
+          if (erased?.isEmpty === false) {
+            while (at < records.length && erased.hides(key ?? records[at]!.key, records[at]!.offset)) at++;
+          }
           if (at === records.length || this.#left === 0 || this.#mustEnd()) return null;
           this.#left--;
           deliveredEnds[index] = records[at]!.offset + 1;

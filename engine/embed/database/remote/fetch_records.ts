@@ -23,7 +23,7 @@ const WAIT_MS = 100;
 
 export interface FetchedPartition extends TailedPartition {
   /** What its followers have fetched lately. */
-  keptRunAt(offset: number): FetchedRun | undefined;
+  keptRunAt(offset: number, range: Range): FetchedRun | undefined;
 }
 
 /** The next Fetch is under way while the records of the last one are used. */
@@ -38,9 +38,9 @@ export async function* fetchRecords(link: Link, source: FetchedPartition, range:
     return fetchRun(link, source, { ...range, from }, partitionBytes);
   };
   for (let { from } = range; from < to;) {
-    const kept = ahead === null ? source.keptRunAt(from) : undefined;
+    const kept = ahead === null ? source.keptRunAt(from, range) : undefined;
     const run: FetchedRun = kept ?? (await (ahead ?? fetch(from)));
-    ahead = run.next < to && source.keptRunAt(run.next) === undefined ? fetch(run.next) : null;
+    ahead = run.next < to && source.keptRunAt(run.next, range) === undefined ? fetch(run.next) : null;
     ahead?.catch(ignore); // the reader may end first
     const records = new RunRecords<string>(run, {
       from: from as Offset,

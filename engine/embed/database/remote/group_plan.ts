@@ -9,7 +9,8 @@ import { SearchKey } from "../../../database/keys/index_part.ts";
 import type { RecordAddress } from "../../../database/records.ts";
 import { encodeBatch } from "../../../tools/client/producer.ts";
 import type { PartitionRoute } from "../../../tools/client/routes.ts";
-import type { Condition, KeyCondition, KeyDeletion, PlannedWrite, Save, Target } from "../backend.ts";
+import type { Condition, KeyCondition, KeyDeletion, PlacedRecord, PlannedWrite, Save, Target } from "../backend.ts";
+import { planChanges } from "../streams/plan_changes.ts";
 import { holdersOf } from "../topic_partitions.ts";
 import { Unsupported, naming } from "./link.ts";
 import type { Link } from "./link.ts";
@@ -85,8 +86,8 @@ export class GroupPlan {
   readonly #parts = new Map<Target, Part>();
   readonly #moves = new Map<string, GuardedMove>();
   #lastPart: Part | undefined;
-  /** They are the first records of their partitions. */
-  #tombstones: { readonly target: Target; readonly input: RecordInput }[] = [];
+  /** Stream changes and tombstones. They are the first records of their partitions. */
+  #late: PlacedRecord[] = [];
 
   private constructor(writes: readonly PlannedWrite[]) {
     this.#writes = writes;
@@ -99,10 +100,11 @@ export class GroupPlan {
   static async of(link: Link, writes: readonly PlannedWrite[], waitsForKeys: boolean): Promise<GroupPlan> {
     const plan = new GroupPlan(writes);
     const involved = writes.filter(
-      ({ conditions, deletions, saves }) => conditions.length + deletions.length + saves.length > 0,
+      ({ changes, conditions, deletions, saves }) =>
+        conditions.length + deletions.length + saves.length > 0 || changes !== undefined,
     );
     if (involved.length > 0) await plan.#resolve(involved, waitsForKeys);
-    for (const { input, target } of plan.#tombstones) plan.#partOf(target).add(input);
+    for (const { input, target } of plan.#late) plan.#partOf(target).add(input);
     for (const { records } of writes) for (const { input, target } of records) plan.#partOf(target).add(input);
     const nowMs = link.machine.clock.wallMs();
     for (const part of plan.#parts.values()) {
@@ -122,7 +124,7 @@ export class GroupPlan {
 
   /** After the commit. Returns the addresses of each write's records. */
   finish(): RecordAddress[][] {
-    for (const { target } of this.#tombstones) this.#partOf(target).nextOffset();
+    for (const { target } of this.#late) this.#partOf(target).nextOffset();
     for (const { baseOffsets, inputs, target } of this.#parts.values()) {
       if (inputs.length > 0) target.acknowledgedEnd = baseOffsets.at(-1)! + inputs.at(-1)!.length;
     }
@@ -155,8 +157,11 @@ export class GroupPlan {
         ...write.saves.map((save) => this.#addMoves(write, save).catch(noting(null))),
       ];
     });
-    const deleting = writes.flatMap(({ deletions }) => deletions.map(tombstonesElsewhere));
-    [this.#tombstones] = await Promise.all([Promise.all(deleting).then((all) => all.flat()), Promise.all(resolving)]);
+    const planning = writes.flatMap(({ changes = [], deletions }) => [
+      planChanges(changes).catch(naming("erase, expire or closeStream")),
+      ...deletions.map(tombstonesElsewhere),
+    ]);
+    [this.#late] = await Promise.all([Promise.all(planning).then((all) => all.flat()), Promise.all(resolving)]);
     if (conflicts.length > 0) throw new Conflicts(conflicts);
   }
 

@@ -10,6 +10,7 @@ import {
   maintainPartitionResponse,
 } from "../../../core/wire/api/1006_maintain_partition.ts";
 import { deleteRecordsRequest, deleteRecordsResponse } from "../../../core/wire/api/21_delete_records.ts";
+import type { ValueOf } from "../../../core/wire/schema.ts";
 import type { Stop } from "../../../io/async/wait.ts";
 import type { PartitionRoute } from "../../../tools/client/routes.ts";
 import { requireServed } from "./link.ts";
@@ -63,22 +64,33 @@ export function deleteRecords(link: Link, route: PartitionRoute, offset: number)
 }
 
 export function maintain({ operations }: Link, route: PartitionRoute, upkeep: number): Promise<void> {
+  const feature = upkeep === Upkeep.CLEAN_UP ? "cleanUp" : "dropIndex";
   return operations.run((operation) =>
     operation.retry(async () => {
       for (let next = upkeep, isRunning = true; isRunning; operation.progressed()) {
-        isRunning = await operation.call(route, "upkeep", async (client) => {
-          requireServed(client, maintainPartitionRequest, upkeep === Upkeep.CLEAN_UP ? "cleanUp" : "dropIndex");
-          const call = { request: maintainPartitionRequest, response: maintainPartitionResponse };
-          const response = await client.call(call, {
-            topicId: route.topic.place.id,
-            partition: route.index,
-            upkeep: next,
-          });
-          refuseError(response.errorCode, route.name, response.errorMessage);
-          return response.isRunning;
-        });
+        ({ isRunning } = await operation.call(route, "upkeep", (client) => sendUpkeep(client, route, feature, next)));
         if (upkeep === Upkeep.CLEAN_UP) next = Upkeep.AWAIT_CLEAN_UP;
       }
     }),
   );
+}
+
+/** Resolves to the topic's erasure ID. */
+export async function allowErasure({ operations }: Link, route: PartitionRoute): Promise<string> {
+  const send = (client: Client) => sendUpkeep(client, route, "erase or expire", Upkeep.ALLOW_ERASURE);
+  return (await operations.run((operation) => operation.retry(() => operation.call(route, "upkeep", send)))).erasureId;
+}
+
+export async function sendUpkeep(
+  client: Client,
+  route: PartitionRoute,
+  feature: string,
+  upkeep: number,
+  offset = 0,
+): Promise<ValueOf<typeof maintainPartitionResponse>> {
+  requireServed(client, maintainPartitionRequest, feature);
+  const call = { request: maintainPartitionRequest, response: maintainPartitionResponse };
+  const response = await client.call(call, { topicId: route.topic.place.id, partition: route.index, upkeep, offset });
+  refuseError(response.errorCode, route.name, response.errorMessage);
+  return response;
 }

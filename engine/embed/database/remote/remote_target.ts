@@ -13,15 +13,20 @@ import {
 import type { KeyVersion } from "../../../database/key_lookup.ts";
 import { KeyPrefix, binaryOf, bytesOf } from "../../../database/keys/index_part.ts";
 import type { KeyRange, SearchKey } from "../../../database/keys/index_part.ts";
+import type { ErasurePage } from "../../../database/keys/key_index.ts";
 import type { Watch } from "../../../database/keys/pending_keys.ts";
 import type { FetchedRecord } from "../../../database/records.ts";
 import type { Stop } from "../../../io/async/wait.ts";
 import type { Soon } from "../../../io/disk.ts";
 import { plainTextOf } from "../../../io/text_bytes.ts";
+import { objectOf } from "../../../storage/erasure/companions.ts";
+import type { ErasureNote } from "../../../storage/erasure/erasure_record.ts";
 import type { FetchedRun } from "../../../tools/client/fetch_partitions.ts";
 import type { Operation } from "../../../tools/client/operations.ts";
 import type { PartitionRoute } from "../../../tools/client/routes.ts";
 import type { Chunks, KeyEntry, KeysQuery, Range, Target } from "../backend.ts";
+import { ErasedView } from "../streams/erased_view.ts";
+import type { ErasureSource } from "../streams/erased_view.ts";
 import { fetchRecords } from "./fetch_records.ts";
 import type { FetchedPartition } from "./fetch_records.ts";
 import { Unsupported, naming } from "./link.ts";
@@ -65,11 +70,15 @@ const lenientUtf8 = new TextDecoder("utf-8", { ignoreBOM: true });
 const [asGet, asListing] = [naming("get"), naming("keys or entries")];
 
 /** A partition on a server, with what this connection has heard of it. */
-export class RemoteTarget implements Target, FetchedPartition {
+export class RemoteTarget implements Target, FetchedPartition, ErasureSource {
   readonly route: PartitionRoute;
   readonly topic: BatchLimit;
   readonly name: string;
   readonly index: number;
+  readonly erased: ErasedView;
+  hasErasures = false;
+  /** Once its leader has told it. */
+  erasureId: string | null = null;
   startOffset = 0;
   stableOffset = 0;
   highWatermark = 0;
@@ -96,7 +105,24 @@ export class RemoteTarget implements Target, FetchedPartition {
     this.#link = link;
     this.#requests = requests;
     this.#tails = tails;
-    this.#lookups = new Lookups(link, requests, route, (findings) => this.#noteBounds(findings));
+    this.#lookups = new Lookups(link, requests, route, (findings) => {
+      this.hasErasures ||= findings.hasErasures;
+      this.#noteBounds(findings);
+    });
+    this.erased = new ErasedView(this, link.machine.clock);
+  }
+
+  get servingEpoch(): number {
+    return Math.max(this.#leaderEpoch, this.route.leaderEpoch);
+  }
+
+  renew(): Promise<unknown> {
+    return this.#lookups.findings().catch(unlessUnsupported);
+  }
+
+  async pendingErasures(from: number): Promise<ErasurePage> {
+    const page = await this.#lookups.query({ kind: QueryKind.ERASURES, from, count: QUERY_COUNT_MAX });
+    return { ...page, notes: page.records.map(({ value }) => objectOf(value) as unknown as ErasureNote) };
   }
 
   refresh(): void {
@@ -123,6 +149,10 @@ export class RemoteTarget implements Target, FetchedPartition {
       ? await this.#lookups.latest(key.bytes).catch(asGet)
       : (await this.#lookups.query({ kind: QueryKind.LATEST, key: key.bytes })).records[0]!;
     return found.offset === NO_RECORD ? null : versionOf(found);
+  }
+
+  async holds(key: SearchKey): Promise<boolean> {
+    return (await this.locate(key, false)) !== null;
   }
 
   latest(key: SearchKey, wantsText: boolean): Promise<FetchedRecord | null> {
@@ -158,7 +188,7 @@ export class RemoteTarget implements Target, FetchedPartition {
   }
 
   async *readKey(range: Range, key: SearchKey, isReverse: boolean, scan: (range: Range) => Chunks): Chunks {
-    const { skipsDeleted, stop, wantsText } = range;
+    const [{ skipsDeleted, stop, wantsText }, erased] = [range, this.erased.current];
     for (
       let { from, to } = range, count = FIRST_PAGE_RECORDS;
       from < to;
@@ -166,11 +196,11 @@ export class RemoteTarget implements Target, FetchedPartition {
     ) {
       if (this.#tail?.lacks(key, from, to) === true) return;
       const query: QueryInput = { kind: QueryKind.HISTORY, key: key.bytes, from, to, count, isReverse, skipsDeleted };
-      const isKept = !isReverse && this.keptRunAt(from) !== undefined;
+      const isKept = !isReverse && this.keptRunAt(from, range) !== undefined;
       const page = isKept ? null : await this.#link.operations.stoppable(this.#queryIfServed(query), stop);
       if (page === null) return yield* scan({ ...range, from, to });
       const records = page.records.map((found) => recordOf(found, wantsText));
-      if (records.length > 0) yield { partition: this.index, records };
+      if (records.length > 0) yield { partition: this.index, records, erased };
       if (page.isComplete) return;
       if (isReverse) to = records.at(-1)!.offset;
       else from = records.at(-1)!.offset + 1;
@@ -248,8 +278,9 @@ export class RemoteTarget implements Target, FetchedPartition {
     this.startOffset = Math.max(await deleteRecords(this.#link, this.route, offset), this.startOffset);
   }
 
-  keptRunAt(offset: number): FetchedRun | undefined {
-    return offset < this.startOffset ? undefined : this.#tail?.runAt(offset);
+  /** The leader forgets an erasure when it has purged it, and a kept run would still have the records. */
+  keptRunAt(offset: number, { isLive }: Range): FetchedRun | undefined {
+    return offset < this.startOffset || (this.hasErasures && isLive !== true) ? undefined : this.#tail?.runAt(offset);
   }
 
   noteRun(run: FetchedRun): void {
@@ -287,11 +318,13 @@ export class RemoteTarget implements Target, FetchedPartition {
   }
 
   #queryIfServed(query: QueryInput): Promise<QueryResult | null> {
-    return this.#lookups.query(query).catch((error: unknown) => {
-      if (error instanceof Unsupported) return null;
-      throw error;
-    });
+    return this.#lookups.query(query).catch(unlessUnsupported);
   }
+}
+
+function unlessUnsupported(error: unknown): null {
+  if (error instanceof Unsupported) return null;
+  throw error;
 }
 
 function versionOf(found: FoundRecord): RemoteVersion {

@@ -6,11 +6,13 @@ import type { Stop } from "../../../io/async/wait.ts";
 import type { Cancel } from "../../../io/clock.ts";
 import type { Operation } from "../../../tools/client/operations.ts";
 import { TopicRoutes } from "../../../tools/client/routes.ts";
+import type { PurgeResult } from "../api.ts";
 import type { BackendTopic, Place, Position, Target } from "../backend.ts";
 import type { Link } from "./link.ts";
 import { heldBack } from "./lookups.ts";
-import { maintain } from "./partition_requests.ts";
+import { allowErasure, maintain } from "./partition_requests.ts";
 import type { Positions } from "./positions.ts";
+import { purgeReplicas } from "./purge_replicas.ts";
 import { RemoteTarget } from "./remote_target.ts";
 import type { Bounds, Readers } from "./remote_target.ts";
 import { describeConfigs } from "./topic_requests.ts";
@@ -85,6 +87,15 @@ export class RemoteTopic implements BackendTopic {
 
   async dropIndex(): Promise<void> {
     for (const { route } of this.all) await maintain(this.#link, route, Upkeep.DROP_INDEX);
+  }
+
+  async erasureId(target: Target): Promise<string> {
+    const own = target as RemoteTarget;
+    return (own.erasureId ??= await allowErasure(this.#link, own.route));
+  }
+
+  purge(onProgress: (partitionsDone: number) => void): Promise<PurgeResult> {
+    return purgeReplicas(this.#link, this, onProgress);
   }
 
   /** After a batch was too large. Resolves to whether batches are smaller from now on. */

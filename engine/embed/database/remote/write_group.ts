@@ -1,6 +1,7 @@
 import { sizeOfRecord } from "../../../core/model/records.ts";
 import type { RecordInput } from "../../../core/model/records.ts";
-import { binaryOf } from "../../../database/keys/index_part.ts";
+import { KeyPrefix, binaryOf } from "../../../database/keys/index_part.ts";
+import { streamOf } from "../../../storage/erasure/companions.ts";
 import type { PlannedWrite, Target } from "../backend.ts";
 import type { RemoteTarget } from "./remote_target.ts";
 
@@ -8,6 +9,12 @@ import type { RemoteTarget } from "./remote_target.ts";
 const DELTAS_BYTES_MAX = 14;
 /** Far below what one request may have. */
 const CONDITIONS_MAX = 1_000;
+/** A change's record takes less beside its key. */
+const CHANGE_BYTES = 160;
+/** They are encoded later, and should still fit one batch. */
+const CHANGES_BYTES_MAX = 256 << 10;
+/** Stands for the streams of a prefix. */
+const ANY_STREAM = "";
 
 export function recordBytesOf(input: RecordInput): number {
   return sizeOfRecord(input, 0) + DELTAS_BYTES_MAX;
@@ -30,6 +37,15 @@ function readKeys({ conditions, deletions }: PlannedWrite): string[] {
   ];
 }
 
+function streamName(target: Target, key: Uint8Array): string {
+  return streamOf(keyName(target, key));
+}
+
+function streamsOf(write: PlannedWrite): string[] {
+  const changed = (write.changes ?? []).map(({ key, target }) => keyName(target, key.bytes));
+  return [...changed, ...writtenKeys(write), ...readKeys(write)].map(streamOf);
+}
+
 /**
  * Writes that are sent as one, and so share a round trip and an fsync. All conditions are verified against the state
  * before the group, so no member may depend on another.
@@ -39,6 +55,9 @@ export class WriteGroup {
   readonly #read = new Set<string>();
   /** Null until a write reads a key. */
   #written: Set<string> | null = null;
+  /** The streams that members change, and all that they touch. Undefined until one has a change. */
+  #changed: Set<string> | undefined;
+  #streams: Set<string> | undefined;
   #bytesMax = Infinity;
   #bytes = 0;
   #conditionCount = 0;
@@ -47,7 +66,10 @@ export class WriteGroup {
 
   /** Returns false instead if the write has to wait for the next group. */
   add(write: PlannedWrite): boolean {
-    const { conditions, deletions, records, saves } = write;
+    const { changes, conditions, deletions, records, saves } = write;
+    if (this.#writes.length > 0 && (changes ?? this.#changed) !== undefined && !this.#takesBesideChanges(write)) {
+      return false;
+    }
     let [bytes, bytesMax] = [this.#bytes, this.#bytesMax];
     for (const { input, target } of records) {
       bytes += recordBytesOf(input);
@@ -65,10 +87,30 @@ export class WriteGroup {
     }
     if (this.#written !== null) for (const key of writtenKeys(write)) this.#written.add(key);
     if (saves.length > 0) this.#saves = { name: saves[0]!.position.name, isShareable: isPlainSave(write) };
+    for (const { key, target } of changes ?? []) {
+      (this.#changed ??= new Set()).add(key instanceof KeyPrefix ? ANY_STREAM : streamName(target, key.bytes));
+      bytes += key.bytes.length + CHANGE_BYTES;
+    }
+    if (this.#changed !== undefined) this.#streams ??= new Set(this.#writes.flatMap(streamsOf));
+    if (this.#streams !== undefined) for (const stream of streamsOf(write)) this.#streams.add(stream);
     [this.#bytes, this.#bytesMax] = [bytes, bytesMax];
     this.#conditionCount += conditions.length;
     this.#writes.push(write);
     return true;
+  }
+
+  /** The records of a change come first in the group, so it must not share a stream with another member. */
+  #takesBesideChanges(write: PlannedWrite): boolean {
+    const streams = (this.#streams ??= new Set(this.#writes.flatMap(streamsOf)));
+    const changed = (write.changes ?? []).map(({ key, target }) => streamName(target, key.bytes));
+    return (
+      this.#changed?.has(ANY_STREAM) !== true &&
+      this.#bytes < CHANGES_BYTES_MAX &&
+      write.changes?.some(({ key }) => key instanceof KeyPrefix) !== true &&
+      write.conditions.every(({ key }) => key !== null) &&
+      !changed.some((stream) => streams.has(stream)) &&
+      !streamsOf(write).some((stream) => this.#changed?.has(stream))
+    );
   }
 
   #takesSaves(write: PlannedWrite): boolean {

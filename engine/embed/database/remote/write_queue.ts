@@ -166,7 +166,7 @@ export class WriteQueue {
   /** Many who race for one key have the same condition, and each would need a round trip of its own. */
   #rejectAlike(lane: Lane, failed: Map<string, Conflict>, serial: number): void {
     for (const queued of lane.waiting) {
-      if (queued.serial >= serial || failed.size === 0) return;
+      if (queued.serial >= serial || failed.size === 0 || queued.write.changes !== undefined) return;
       const errors = queued.write.conditions.flatMap((own) => {
         const { condition, error } = (own.key && failed.get(keyName(own.target, own.key.bytes))) ?? {};
         return condition != null && isSame(own, condition) && own.target === lane.key ? error! : [];
@@ -181,13 +181,13 @@ function newLane(key: Target | string): Lane {
   return new Lane(key);
 }
 
-/** A deletion looks for its key in every partition. */
-function keysOf({ conditions, deletions, records, saves }: PlannedWrite): (Target | string)[] {
+/** A deletion or a change looks for its key in every partition. */
+function keysOf({ changes, conditions, deletions, records, saves }: PlannedWrite): (Target | string)[] {
   const only = records[0]?.target;
-  const isPlain = conditions.length + deletions.length + saves.length === 0;
+  const isPlain = conditions.length + deletions.length + saves.length === 0 && changes === undefined;
   if (isPlain && only !== undefined && records.every(({ target }) => target === only)) return [only];
   const targets = [...records, ...conditions].map(({ target }) => target);
-  const searched = [...new Set(deletions.map(({ topic }) => topic))].flatMap(({ all }) => all);
+  const searched = [...new Set([...deletions, ...(changes ?? [])].map(({ topic }) => topic))].flatMap(({ all }) => all);
   return [...new Set([...targets, ...searched, ...saves.map(({ position }) => position.name)])];
 }
 

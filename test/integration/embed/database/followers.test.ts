@@ -31,15 +31,15 @@ test.each(["commit", "os"] as const)("the follower of a key sleeps through other
   const [topic, other] = [await db.topic("t"), await db.topic("other")];
   using watch = spyOn(KeyIndex.prototype, "watch");
   const values = valuesOf(topic.follow({ key: "mine", limit: 3 }));
-  await until("the follower waits", () => watch.mock.calls.length === 1);
+  await until("the follower waits", () => watch.mock.calls.length > 0);
   for (const value of range(0, 20)) await topic.append({ key: `other${value}`, value });
   await topic.deleteBefore(20);
-  expect(watch).toHaveBeenCalledTimes(1);
+  expect(watch.mock.calls.map(([key]) => key.binary)).toEqual(["mine", "mine\0millrace.stream"]);
   const large = "x".repeat(100_000);
   await topic.append({ key: "mine", value: large });
   await until(
     "the follower waits again",
-    () => watch.mock.calls.length > 1 && watch.mock.results.at(-1)!.value !== null,
+    () => watch.mock.calls.length > 2 && watch.mock.results.at(-2)!.value !== null,
   );
   await topic.dropIndex();
   await db.atomic().append(topic, { key: "mine", value: 2 }).append(other, { value: 2 }).commit();

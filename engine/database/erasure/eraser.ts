@@ -1,0 +1,202 @@
+import { erasureIds } from "../../cluster/metadata/configs/topic_configs.ts";
+import type { TopicImage } from "../../cluster/metadata/image.ts";
+import type { Store } from "../../cluster/store/store.ts";
+import { DataDirectoryError, KafkaError } from "../../core/model/errors.ts";
+import type { Problem } from "../../core/model/problem.ts";
+import { Lifetime } from "../../io/async/lifetime.ts";
+import { ignore } from "../../io/async/wait.ts";
+import type { Soon } from "../../io/disk.ts";
+import type { Logger } from "../../io/logger.ts";
+import type { Partition } from "../../storage/partition/partition.ts";
+import { CorruptIndex } from "../keys/runs/run_store.ts";
+import type { OwnedPartition } from "../owned_partition.ts";
+import type { Reclaimer } from "../space/reclaimer.ts";
+import { expireStreams } from "./expire_streams.ts";
+import { heldBack, purge, untilStable } from "./purge.ts";
+import type { PurgeContext, PurgeOutcome } from "./purge.ts";
+
+const CHECK_MS = 500;
+/** The erasures of this time share one purge. */
+export const PURGE_DELAY_MS = 60_000;
+/** Steady erasures in large segments must not use up the disk's bandwidth. */
+const PAUSE_PER_PURGE_TIME = 10;
+const PAUSE_MS_MAX = 3_600_000;
+const OPENING_MS_MAX = 2_000;
+
+/** What the eraser keeps of one replica. All times are monotonic. */
+interface Progress {
+  pendingSinceMs: number | null;
+  pausedUntilMs: number;
+  isQueued: boolean;
+  expiring: Promise<void> | null;
+  readonly problems: Map<"purge" | "expiry", string>;
+}
+
+export interface EraserHost {
+  readonly store: Store;
+  readonly reclaimer: Reclaimer;
+  openReplica(topic: TopicImage, partition: Partition): Soon<OwnedPartition>;
+}
+
+/** Looks after this node's replicas of the topics that have an erasure ID: it expires their streams, and purges them. */
+export class Eraser {
+  readonly #host: EraserHost;
+  readonly #logger: Logger;
+  readonly #context: PurgeContext;
+  readonly #progress = new Map<OwnedPartition, Progress>();
+  /** One purge at a time. */
+  #queue: Promise<unknown> = Promise.resolve();
+
+  constructor(host: EraserHost, logger: Logger) {
+    const { reclaimer, store } = host;
+    const lifetime = new Lifetime(store.clock);
+    this.#host = host;
+    this.#logger = logger;
+    this.#context = { store, reclaimer, lifetime };
+    const begin = (): void => {
+      if (erasureIds(store.image).size === 0) return;
+      stopWaiting();
+      lifetime.after(0, () => lifetime.track(this.#run()));
+    };
+    const stopWaiting = store.onImage(begin);
+    lifetime.onStop(stopWaiting);
+    lifetime.onStop(store.problems.add(() => this.#problems()));
+    begin();
+  }
+
+  /** Purges what was erased below `offset`. */
+  async purgeNow(target: OwnedPartition, offset: number): Promise<PurgeOutcome> {
+    await untilStable(this.#context, target, offset);
+    const late = target.partition.lastStableOffset < offset ? [heldBack(target)] : [];
+    const { left, rewrittenBytes } = await this.#enqueue(target);
+    return { left: [...new Set([...late, ...left])], rewrittenBytes };
+  }
+
+  /** Does not wait long for an index that has to be built. */
+  async expireNow(targets: readonly OwnedPartition[]): Promise<void> {
+    if (targets[0]?.erasureId == null) return;
+    const expiring = targets.map(async (target) => {
+      await target.index?.follow();
+      await this.#progressOf(target).expiring;
+      if (!this.#context.lifetime.isStopped) await this.#expire(target);
+    });
+    await this.#context.lifetime.within(OPENING_MS_MAX, Promise.all(expiring));
+  }
+
+  /** A purge that is under way ends when its partition is closed. */
+  stop(): Promise<void> {
+    this.#context.lifetime.stop();
+    return this.#context.lifetime.idle();
+  }
+
+  async #run(): Promise<void> {
+    const { lifetime, store } = this.#context;
+    for (; !lifetime.isStopped; await lifetime.sleep(CHECK_MS)) {
+      const turn = lifetime.turn();
+      for (const topic of [...erasureIds(store.image).keys()].flatMap((id) => store.image.topicById(id) ?? [])) {
+        for (const index of topic.partitions.keys()) {
+          const target = lifetime.isStopped ? null : await this.#replicaOf(topic, index);
+          if (target !== null && !lifetime.isStopped) this.#visit(target);
+          if (turn.isOver) await turn.next();
+        }
+      }
+      for (const target of this.#progress.keys()) if (target.partition.isRetired) this.#progress.delete(target);
+    }
+  }
+
+  /** Null if this node has none that it can open. Whoever needs it reports why. */
+  async #replicaOf(topic: TopicImage, index: number): Promise<OwnedPartition | null> {
+    const { lifetime, store } = this.#context;
+    try {
+      if (store.partitions.mayHaveLongLogsToOpen) await store.partitions.openLongLogs([[topic, index]]);
+      const partition = lifetime.isStopped ? undefined : store.partitions.findById(topic.id, index);
+      return partition === undefined || partition.isGone ? null : await this.#host.openReplica(topic, partition);
+    } catch (error) {
+      if (error instanceof KafkaError || error instanceof DataDirectoryError) return null;
+      throw error;
+    }
+  }
+
+  #visit(target: OwnedPartition): void {
+    const [{ clock }, { index, partition }, progress] = [this.#context.store, target, this.#progressOf(target)];
+    partition.log.compaction.keepsErasures = true;
+    const ledger = index?.state?.ledger;
+    if (ledger === undefined || !index!.covers(null, partition.lastStableOffset)) void index?.follow();
+    if (ledger === undefined) return;
+    // A repair may have brought erased records back, and an index that is built anew finds them.
+    if (!progress.isQueued) void index!.followCompaction();
+    void this.#expire(target);
+    const nowMs = clock.monotonicMs();
+    progress.pendingSinceMs = ledger.dueSinceMs === Infinity ? null : (progress.pendingSinceMs ?? nowMs);
+    if (progress.pendingSinceMs === null || progress.isQueued || nowMs < progress.pausedUntilMs) return;
+    // The timestamp outlasts a restart, and the monotonic clock a wrong one.
+    if (Math.max(nowMs - progress.pendingSinceMs, clock.wallMs() - ledger.dueSinceMs) < PURGE_DELAY_MS) return;
+    progress.isQueued = true;
+    void this.#enqueue(target).then(() => (progress.isQueued = false));
+  }
+
+  #expire(target: OwnedPartition): Soon<void> {
+    const [{ indexInUse: index, partition }, progress] = [target, this.#progressOf(target)];
+    const { lifetime, store } = this.#context;
+    const state = index?.state ?? null;
+    if (state === null || !partition.isLed || progress.expiring !== null) return;
+    if (state.ledger.earliestExpiryMs > store.environment.expiry.earliestMs()) return;
+    const failed = (error: unknown): void => {
+      if (error instanceof CorruptIndex) state.runs.isCorrupt = true;
+      else if (index!.state !== state || !partition.isLed) return;
+      else if (error instanceof KafkaError) this.#report(target, "expiry", error.message);
+      else throw error;
+    };
+    progress.expiring = expireStreams(this.#context, target, index!, state)
+      .then(() => this.#report(target, "expiry", null), failed)
+      .finally(() => (progress.expiring = null));
+    lifetime.track(progress.expiring);
+    return progress.expiring;
+  }
+
+  #enqueue(target: OwnedPartition): Promise<PurgeOutcome> {
+    const { lifetime, store } = this.#context;
+    const done = this.#queue.then(async () => {
+      if (lifetime.isStopped) return { left: ["the node or the database is closing"], rewrittenBytes: 0 };
+      const [startMs, progress] = [store.clock.monotonicMs(), this.#progressOf(target)];
+      const outcome = await purge(this.#context, target);
+      const [endMs, { left, rewrittenBytes }] = [store.clock.monotonicMs(), outcome];
+      const pauseMs = Math.max(left.length > 0 ? PURGE_DELAY_MS : 0, PAUSE_PER_PURGE_TIME * (endMs - startMs));
+      progress.pausedUntilMs = endMs + Math.min(pauseMs, PAUSE_MS_MAX);
+      if (left.length === 0) progress.pendingSinceMs = null;
+      const { index: partition, topic } = target.partition;
+      const tookMs = Math.round(endMs - startMs);
+      if (rewrittenBytes > 0) this.#logger.info("erased records purged", { topic, partition, rewrittenBytes, tookMs });
+      if (!lifetime.isStopped) this.#report(target, "purge", left[0] ?? null);
+      return outcome;
+    });
+    lifetime.track((this.#queue = done.catch(ignore)));
+    return done;
+  }
+
+  #report(target: OwnedPartition, work: "purge" | "expiry", reason: string | null): void {
+    const [{ problems }, { index: partition, isGone, topic }] = [this.#progressOf(target), target.partition];
+    if (reason === null || isGone) return void problems.delete(work);
+    if (problems.get(work) === reason) return;
+    problems.set(work, reason);
+    if (work === "purge") this.#logger.warn("erased records are still on the disk", { topic, partition, reason });
+    else this.#logger.warn("streams could not be expired", { topic, partition, reason });
+  }
+
+  *#problems(): Generator<Problem, void, undefined> {
+    for (const [{ partition: replica }, { problems }] of this.#progress) {
+      const { index: partition, isGone, topic } = replica;
+      for (const reason of isGone ? [] : problems.values()) yield { kind: "erasure_delayed", reason, topic, partition };
+    }
+  }
+
+  #progressOf(target: OwnedPartition): Progress {
+    return this.#progress.getOrInsertComputed(target, () => ({
+      pendingSinceMs: null,
+      pausedUntilMs: 0,
+      isQueued: false,
+      expiring: null,
+      problems: new Map(),
+    }));
+  }
+}

@@ -1,0 +1,87 @@
+/** `Topic.purge` on a server. Each replica has its own files, so each is asked. */
+import { refuseError } from "../../../cluster/client/coordinators.ts";
+import { ErrorCode } from "../../../core/model/error_code.ts";
+import { KafkaError } from "../../../core/model/errors.ts";
+import { metadataRequest, metadataResponse } from "../../../core/wire/api/03_metadata.ts";
+import { Upkeep } from "../../../core/wire/api/1006_maintain_partition.ts";
+import type { PurgeOutcome } from "../../../database/erasure/purge.ts";
+import type { PurgeResult } from "../api.ts";
+import type { BackendTopic } from "../backend.ts";
+import { purgeResultOf } from "../streams/purge_result.ts";
+import type { PartitionOutcome } from "../streams/purge_result.ts";
+import { Unsupported } from "./link.ts";
+import type { Link } from "./link.ts";
+import { sendUpkeep } from "./partition_requests.ts";
+import type { RemoteTarget } from "./remote_target.ts";
+
+/** A broker holds each request for up to a second, so they have a connection of their own. */
+const LANE = "purges";
+/** A replica that has failed so often is reported. */
+const ATTEMPTS_MAX = 3;
+
+export async function purgeReplicas(
+  link: Link,
+  topic: BackendTopic,
+  onProgress: (partitionsDone: number) => void,
+): Promise<PurgeResult> {
+  const replicas = await replicasOf(link, topic);
+  const outcomes: PartitionOutcome[] = [];
+  /** A node that does not respond is not waited for again in each partition. */
+  const silent = new Map<number, PurgeOutcome>();
+  for (const target of topic.all as readonly RemoteTarget[]) {
+    const { highWatermark } = await target.bounds();
+    const nodeIds = target.hasErasures ? (replicas.get(target.index) ?? [target.route.nodeId]) : [];
+    const purging = nodeIds.map(async (nodeId) => {
+      const outcome = silent.get(nodeId) ?? (await purgeReplica(link, target, nodeId, highWatermark, silent));
+      return { ...outcome, partition: target.index, nodeId };
+    });
+    outcomes.push(...(await Promise.all(purging)));
+    onProgress(target.index + 1);
+  }
+  return purgeResultOf(outcomes);
+}
+
+function replicasOf({ operations }: Link, { id, name }: BackendTopic): Promise<Map<number, readonly number[]>> {
+  return operations.run((operation) =>
+    operation.callAny(async (client) => {
+      const request = { topics: [{ name, topicId: id }], allowAutoTopicCreation: false };
+      const [topic] = (await client.call({ request: metadataRequest, response: metadataResponse }, request)).topics;
+      refuseError(topic!.errorCode, `topic ${name}`);
+      return new Map(topic!.partitions.map(({ partitionIndex, replicaNodes }) => [partitionIndex, replicaNodes]));
+    }),
+  );
+}
+
+function purgeReplica(
+  { cluster, operations }: Link,
+  { route }: RemoteTarget,
+  nodeId: number,
+  offset: number,
+  silent: Map<number, PurgeOutcome>,
+): Promise<PurgeOutcome> {
+  return operations.run(async (operation) => {
+    const ask = async (): Promise<PurgeOutcome> => {
+      for (; ; operation.progressed()) {
+        const client = await operation.during(cluster.broker(nodeId, LANE));
+        const response = await operation.during(sendUpkeep(client, route, "purge", Upkeep.PURGE, offset));
+        if (!response.isRunning) return response;
+      }
+    };
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await ask();
+      } catch (error) {
+        const errorCode = error instanceof KafkaError ? error.errorCode : null;
+        if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED) throw error;
+        if (error instanceof Unsupported && !cluster.hasSeveralBrokers) throw error;
+        // It rejects if the connection was closed.
+        await operation.pause(error as Error);
+        if (attempt < ATTEMPTS_MAX) continue;
+        const reason = `node ${nodeId} could not purge now, and does so when it is back in service`;
+        const outcome = { left: [`${reason} (${(error as Error).message})`], rewrittenBytes: 0 };
+        if (errorCode === null || errorCode === ErrorCode.NETWORK_EXCEPTION) silent.set(nodeId, outcome);
+        return outcome;
+      }
+    }
+  });
+}
