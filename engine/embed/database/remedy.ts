@@ -7,7 +7,7 @@ const REMEDY =
 
 /** The engine's messages name commands, which the library-only package lacks. */
 export function rethrowWithRemedy(error: unknown): never {
-  if (!(error instanceof DataDirectoryError)) throw error;
+  if (!(error instanceof DataDirectoryError) || error.message.endsWith(REMEDY)) throw error;
   if (!(error instanceof PartitionDamaged || error.cause instanceof PartitionDamaged)) throw error;
   throw new DataDirectoryError("DAMAGED", `${error.message}. ${REMEDY}`, error);
 }

@@ -8,6 +8,7 @@ import type { Soon } from "../../io/disk.ts";
 import { keepingAlive } from "../../io/keep_alive.ts";
 import type { QueueWorker, RecordAddress, SignalOption } from "./api.ts";
 import type { Backend, BackendTopic, PlannedWrite, StreamChange } from "./backend.ts";
+import { HeldWrites } from "./held_writes.ts";
 import { rethrowWithRemedy } from "./remedy.ts";
 
 export const SIGNAL_OPTION = { signal: null };
@@ -19,6 +20,7 @@ export class Session {
   readonly backend: Backend;
   readonly #lifetime: Lifetime;
   readonly #workers = new Set<QueueWorker>();
+  readonly #held = new HeldWrites();
   readonly #abandon = new AbortController();
   #pendingCount = 0;
   #onIdle: (() => void) | null = null;
@@ -56,18 +58,36 @@ export class Session {
   /** Never throws synchronously. `plan` validates the options. */
   write(plan: () => PlannedWrite, options: SignalOption | undefined): Promise<RecordAddress[]> {
     try {
-      this.requireOpen();
+      if (!this.#held.isBeginning) this.requireOpen();
       this.backend.requireWritable();
       const write = plan();
       const signal = liveSignal(options?.signal);
-      const writing = this.backend.write(write);
-      const written = this.#track(write.changes === undefined ? writing : tellReaders(writing, write.changes));
-      return untilAborted(written, signal, () =>
-        this.backend.withdraw?.(write, signal!.reason) ? signal!.reason : new UnknownOutcomeError(signal!.reason),
-      );
+      return this.#held.isEmpty
+        ? this.#submit(write, signal)
+        : this.inTurn(null, () => this.#submit(write, signal), signal);
     } catch (error) {
       return Promise.reject(error);
     }
+  }
+
+  /**
+   * For a write that has to wait before it can be planned: `begin` submits it after `ready`, and later writes wait
+   * behind it. Only a backend that is not local may hold writes, because they own their bytes there.
+   */
+  inTurn<Result>(ready: Promise<unknown> | null, begin: () => Promise<Result>, signal?: AbortSignal): Promise<Result> {
+    return this.#track(keepingAlive(this.#held.add(ready, begin, signal)));
+  }
+
+  get holdsWrites(): boolean {
+    return !this.#held.isEmpty;
+  }
+
+  #submit(write: PlannedWrite, signal: AbortSignal | undefined): Promise<RecordAddress[]> {
+    const writing = this.backend.write(write);
+    const written = this.#track(write.changes === undefined ? writing : tellReaders(writing, write.changes));
+    return untilAborted(written, signal, () =>
+      this.backend.withdraw?.(write, signal!.reason) ? signal!.reason : new UnknownOutcomeError(signal!.reason),
+    );
   }
 
   /** For what the library writes by itself, and can do without. `close` does not wait long for a silent server. */

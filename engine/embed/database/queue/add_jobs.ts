@@ -2,8 +2,6 @@
 import { UsageError } from "../../../core/model/errors.ts";
 import type { RecordInput } from "../../../core/model/records.ts";
 import { ConflictError } from "../../../database/conflict_error.ts";
-import { untilAborted } from "../../../io/async/wait.ts";
-import { keepingAlive } from "../../../io/keep_alive.ts";
 import type { JobOptions, RecordAddress } from "../api.ts";
 import { millisecondsOf, requireAtMostOne, requireCount } from "../arguments.ts";
 import type { PlacedRecord, PlannedWrite } from "../backend.ts";
@@ -64,7 +62,7 @@ export function planJob(queue: QueueCodec, value: unknown, options: JobOptions):
   const job = placeJob(topics, input, options);
   const { delay } = options;
   // Behind a held job, it would otherwise be due before one with the same delay.
-  if (delay === undefined || delay === 0 || (!topics.clock.hasStepped && topics.held.isEmpty)) return job;
+  if (delay === undefined || delay === 0 || (!topics.clock.hasStepped && !topics.session.holdsWrites)) return job;
   const same = options.id === undefined ? { delay } : { delay, id: options.id };
   return { ...job, replan: () => placeJob(topics, input, same) };
 }
@@ -103,7 +101,7 @@ function dueTimeOf({ clock }: QueueTopics, options: JobOptions): number | null {
 /**
  * Writes `base` with the jobs whose IDs are new. Resolves to the addresses of the records of `base`, and the IDs of all
  * jobs. The first attempt is submitted before this returns, so that it keeps its place in the call order. If it has to
- * ask a broker for the time, it keeps its place only among the adds of its queues.
+ * ask a broker for the time, the session keeps that place.
  */
 export async function writeWithJobs(
   base: PlannedWrite,
@@ -111,24 +109,18 @@ export async function writeWithJobs(
   submit: Submit,
   signal?: AbortSignal,
 ) {
-  if (all.every(({ replan, topics }) => replan === undefined && topics.held.isEmpty))
-    return writeNow(base, all, submit);
+  if (all.every(({ replan }) => replan === undefined)) return writeNow(base, all, submit);
   liveSignal(signal);
   const queues = [...new Set(all.map(({ topics }) => topics))];
-  const waits = queues
-    .flatMap(({ clock, held }) => [clock.hasStepped ? clock.sync() : null, held.released])
-    .filter((wait) => wait instanceof Promise);
+  const { session } = queues[0]!;
+  const waits = queues.map(({ clock }) => clock.hasStepped && clock.sync()).filter((wait) => wait instanceof Promise);
   const write = () =>
     writeNow(
       base,
       all.map((job) => job.replan?.() ?? job),
       submit,
     );
-  if (waits.length === 0) return write();
-  const ready = keepingAlive(untilAborted(Promise.all(waits), signal)).catch(queues[0]!.session.rethrow);
-  const written = ready.then(write);
-  for (const { held } of queues) held.holdUntil(ready);
-  return written;
+  return waits.length === 0 && !session.holdsWrites ? write() : session.inTurn(Promise.all(waits), write, signal);
 }
 
 async function writeNow(base: PlannedWrite, all: readonly PlannedJob[], submit: Submit) {

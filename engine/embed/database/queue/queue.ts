@@ -129,7 +129,7 @@ export class QueueHandle implements Api.Queue<unknown> {
   }
 
   add(value: unknown, options: Api.JobOptions & Api.SignalOption = NO_OPTIONS): Promise<string> {
-    if (options !== NO_OPTIONS || !this.#topics.held.isEmpty) return this.#addWith(value, options);
+    if (options !== NO_OPTIONS) return this.#addWith(value, options);
     const plan = (): PlannedWrite => writeOf(planJob(this.#queue, value, options).records);
     return this.#topics.session.write(plan, undefined).then(idOfFirst);
   }

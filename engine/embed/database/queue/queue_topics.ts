@@ -9,7 +9,6 @@ import type { Session } from "../session.ts";
 import { TopicHandle } from "../topic.ts";
 import type { TopicPartitions } from "../topic_partitions.ts";
 import { OWN_HEADERS, Prefix, deadRecord, parseTimedKey } from "../../../server/coordinators/share/stored_job.ts";
-import { HeldAdds } from "./held_adds.ts";
 import { QueueClock } from "./queue_clock.ts";
 
 export type StateEntry = TopicEntry<Uint8Array>;
@@ -39,7 +38,6 @@ export class QueueTopics {
   readonly session: Session;
   readonly jobs: TopicPartitions;
   readonly clock: QueueClock;
-  readonly held: HeldAdds;
   /** Told of each due time that this process has stored. */
   onDue: (atMs: number) => void = () => {};
   readonly #state: TopicPartitions;
@@ -52,7 +50,6 @@ export class QueueTopics {
     this.session = jobs.session;
     this.jobs = jobs;
     this.clock = new QueueClock(this.session.backend.machine.clock, () => state.at(0).leaderTimeMs());
-    this.held = new HeldAdds(this.session);
     this.#state = state;
     this.#stateHandle = new TopicHandle(state, codecOf("bytes"));
     this.#ownSuffix = this.session.backend.machine.random.uuid().slice(-12);

@@ -143,3 +143,15 @@ test("jobs that wait for the broker's time keep their order, heed their signal, 
   await untilCounts(other, { delayed: 1 });
   expect(seen).toEqual(["first", "second", "third"]);
 });
+
+test("an atomic write that waits for the broker's time keeps its place among the writes to a topic", async () => {
+  await using kit = await start(0);
+  const topic = await kit.db.topic("t");
+  kit.clock.offMs = 50 * MINUTE;
+  const timestamp = kit.broker.clock.now();
+  await Promise.all([
+    kit.db.atomic().append(topic, { value: "first", timestamp }).add(kit.queue, "job", DELAY).commit(),
+    topic.append({ value: "second", timestamp }),
+  ]);
+  expect(await Array.fromAsync(topic.read(), ({ value }) => value)).toEqual(["first", "second"]);
+});
