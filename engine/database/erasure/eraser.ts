@@ -1,12 +1,14 @@
 import { erasureIds } from "../../cluster/metadata/configs/topic_configs.ts";
 import type { TopicImage } from "../../cluster/metadata/image.ts";
 import type { Store } from "../../cluster/store/store.ts";
+import { isCompacted } from "../../core/config/log_config.ts";
 import { DataDirectoryError, KafkaError } from "../../core/model/errors.ts";
 import type { Problem } from "../../core/model/problem.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
 import { ignore } from "../../io/async/wait.ts";
 import type { Soon } from "../../io/disk.ts";
 import type { Logger } from "../../io/logger.ts";
+import { DeletedKeys } from "../../storage/log/deleted_keys.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
 import { CorruptIndex } from "../keys/runs/run_store.ts";
 import type { OwnedPartition } from "../owned_partition.ts";
@@ -118,8 +120,10 @@ export class Eraser {
   }
 
   #visit(target: OwnedPartition): void {
-    const [{ clock }, { index, partition }, progress] = [this.#context.store, target, this.#progressOf(target)];
-    partition.log.compaction.keepsErasures = true;
+    const [{ store }, { index, partition }, progress] = [this.#context, target, this.#progressOf(target)];
+    const [{ clock, environment }, { log }] = [store, partition];
+    log.compaction.keepsErasures = true;
+    DeletedKeys.of(log, environment).lacksOnlyErased = !isCompacted(log.config) && !store.wasCompacted(log);
     const ledger = index?.state?.ledger;
     if (ledger === undefined || !index!.covers(null, partition.lastStableOffset)) void index?.follow();
     if (ledger === undefined) return;

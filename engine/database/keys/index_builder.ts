@@ -81,7 +81,11 @@ export class IndexBuilder {
     await this.#rebuilding;
     // An earlier run may have closed before its merges.
     this.#state?.runs.maintain();
-    if (this.#state !== null && this.#builtAfterSwaps < this.#partition.log.compaction.settledSwapCount) {
+    if (
+      this.#state !== null &&
+      !this.#isPurging &&
+      this.#builtAfterSwaps < this.#partition.log.compaction.settledSwapCount
+    ) {
       this.#hasRebuildFailed = false;
       await this.rebuild();
     }

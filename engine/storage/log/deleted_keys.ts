@@ -44,6 +44,8 @@ interface Note {
 const OF_LOGS = new WeakMap<FrontedLog, DeletedKeys>();
 
 export class DeletedKeys {
+  /** The log was never compacted, and its topic has an erasure ID. */
+  lacksOnlyErased = false;
   readonly #log: FrontedLog;
   readonly #environment: LogEnvironment;
   readonly #path: string;
@@ -157,7 +159,10 @@ export class DeletedKeys {
       const [baseOffset, next] = [batch.baseOffsetOf(bytes, start), batch.nextOffsetOf(bytes, start)];
       // The records of a gap may have had any key.
       if (baseOffset > note.to) note.from = baseOffset;
-      if (batch.recordsCountOf(bytes, start) !== next - baseOffset) note.from = next;
+      const count = batch.recordsCountOf(bytes, start);
+      // Unlike a purge, what stands for lost or trimmed records has one timestamp for both.
+      const isFiller = count === 0 && batch.baseTimestampOf(bytes, start) === batch.maxTimestampOf(bytes, start);
+      if (count !== next - baseOffset && (isFiller || !this.lacksOnlyErased)) note.from = next;
       const [attributes, producerId] = [batch.attributesOf(bytes, start), batch.producerIdOf(bytes, start)];
       if (!isAborted(this.#log, { attributes, baseOffset, producerId })) {
         for (const { key, offset } of recordsOfBatch(bytes, span, note.to as Offset, this.#environment.codecs)) {
