@@ -137,7 +137,7 @@ export class SharedEngine implements Engine {
 
   /** Deletes all that the partition stores about keys. */
   async dropIndex(target: OwnedPartition): Promise<void> {
-    await target.dropIndex();
+    await this.eraser.betweenPurges(target, () => target.dropIndex());
     await this.#deletedKeysOf(target).drop();
   }
 

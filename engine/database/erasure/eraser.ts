@@ -13,7 +13,7 @@ import type { Partition } from "../../storage/partition/partition.ts";
 import { CorruptIndex } from "../keys/runs/run_store.ts";
 import type { OwnedPartition } from "../owned_partition.ts";
 import type { Reclaimer } from "../space/reclaimer.ts";
-import { expireStreams } from "./expire_streams.ts";
+import { dueTimeOf, expireStreams } from "./expire_streams.ts";
 import { heldBack, purge, untilStable } from "./purge.ts";
 import type { PurgeContext, PurgeOutcome } from "./purge.ts";
 
@@ -24,6 +24,7 @@ export const PURGE_DELAY_MS = 60_000;
 const PAUSE_PER_PURGE_TIME = 10;
 const PAUSE_MS_MAX = 3_600_000;
 const OPENING_MS_MAX = 2_000;
+const SWEEPS_AT_OPENING = 3;
 
 /** What the eraser keeps of one replica. All times are monotonic. */
 interface Progress {
@@ -78,11 +79,22 @@ export class Eraser {
   async expireNow(targets: readonly OwnedPartition[]): Promise<void> {
     if (targets[0]?.erasureId == null) return;
     const expiring = targets.map(async (target) => {
-      await target.index?.follow();
-      await this.#progressOf(target).expiring;
-      if (!this.#context.lifetime.isStopped) await this.#expire(target);
+      // Once for each ExpiryTime, and in between to see what the last sweep has appended.
+      for (let sweep = 0; sweep < SWEEPS_AT_OPENING && !this.#context.lifetime.isStopped; sweep++) {
+        await target.index?.follow();
+        await this.#progressOf(target).expiring;
+        await this.#expire(target);
+      }
     });
     await this.#context.lifetime.within(OPENING_MS_MAX, Promise.all(expiring));
+  }
+
+  /** Runs `work` while no purge of the partition does. */
+  betweenPurges(target: OwnedPartition, work: () => Promise<void>): Promise<void> {
+    if (target.erasureId === null) return work();
+    const done = this.#queue.then(work);
+    this.#queue = done.catch(ignore);
+    return done;
   }
 
   /** A purge that is under way ends when its partition is closed. */
@@ -141,17 +153,18 @@ export class Eraser {
 
   #expire(target: OwnedPartition): Soon<void> {
     const [{ indexInUse: index, partition }, progress] = [target, this.#progressOf(target)];
-    const { lifetime, store } = this.#context;
+    const { lifetime } = this.#context;
     const state = index?.state ?? null;
-    if (state === null || !partition.isLed || progress.expiring !== null) return;
-    if (state.ledger.earliestExpiryMs > store.environment.expiry.earliestMs()) return;
+    if (state === null || lifetime.isStopped || !partition.isLed || progress.expiring !== null) return;
+    const time = dueTimeOf(this.#context, state);
+    if (time === null) return;
     const failed = (error: unknown): void => {
       if (error instanceof CorruptIndex) state.runs.isCorrupt = true;
       else if (index!.state !== state || !partition.isLed) return;
       else if (error instanceof KafkaError) this.#report(target, "expiry", error.message);
       else throw error;
     };
-    progress.expiring = expireStreams(this.#context, target, index!, state)
+    progress.expiring = expireStreams(this.#context, target, index!, state, time)
       .then(() => this.#report(target, "expiry", null), failed)
       .finally(() => (progress.expiring = null));
     lifetime.track(progress.expiring);

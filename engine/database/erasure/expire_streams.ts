@@ -29,25 +29,42 @@ interface Step {
   readonly conditions: readonly (readonly [key: SearchKey, offset: number | undefined])[];
 }
 
+/**
+ * After a long downtime, which looks like a wrong clock, the time that retention believes is behind the one that the
+ * clock shows. The shown time counts for an expiry that was set since, by that same clock.
+ */
+export type ExpiryTime = "believed" | "shown";
+
+/** The time by which some stream may have expired. */
+export function dueTimeOf({ store }: PurgeContext, { ledger }: IndexState): ExpiryTime | null {
+  const { expiry } = store.environment;
+  const [believedMs, heldMs] = [expiry.earliestMs(), expiry.heldBackMs()];
+  if (ledger.earliestExpiryMs.believed <= believedMs) return "believed";
+  return heldMs > 0 && ledger.earliestExpiryMs.shown <= believedMs + heldMs ? "shown" : null;
+}
+
 /** Rejects with KafkaError and CorruptIndex. */
 export async function expireStreams(
   context: PurgeContext,
   target: OwnedPartition,
   index: KeyIndex,
   state: IndexState,
+  time: ExpiryTime,
 ): Promise<void> {
-  const [{ lifetime, store }, { ledger }] = [context, state];
-  const [fromMs, nowMs] = [ledger.earliestExpiryMs, store.environment.expiry.earliestMs()];
+  const [{ lifetime, store }, { earliestExpiryMs: earliest }] = [context, state.ledger];
+  const [fromMs, believedMs] = [earliest[time], store.environment.expiry.earliestMs()];
+  const nowMs = believedMs + (time === "shown" ? store.environment.expiry.heldBackMs() : 0);
+  const moment = { nowMs, setAfterMs: time === "shown" ? believedMs : -Infinity };
   // An entry that was acted on counts until the next sweep finds it replaced, because its append may be lost.
-  const keep = (atMs: number): void => void (ledger.earliestExpiryMs = Math.min(ledger.earliestExpiryMs, atMs));
-  ledger.earliestExpiryMs = Infinity;
+  const keep = (atMs: number): void => void (earliest[time] = Math.min(earliest[time], atMs));
+  earliest[time] = Infinity;
   try {
     for await (const entries of storedPages(state, dueEntriesFrom(fromMs), store.clock)) {
       if (lifetime.isStopped || !target.partition.isLed) return keep(fromMs);
       const steps: Step[] = [];
       const later = entries.find(([key]) => dueOfEntry(key).atMs > nowMs);
       for (const entry of later === undefined ? entries : entries.slice(0, entries.indexOf(later))) {
-        const step = await planStep(context, target, index, state, entry, nowMs);
+        const step = await planStep(context, target, index, state, entry, moment);
         if (step !== null && steps.push(step) === 1) keep(dueOfEntry(entry[0]).atMs);
       }
       while (steps.length > 0) await append(context, target, index, steps);
@@ -59,14 +76,14 @@ export async function expireStreams(
   }
 }
 
-/** Null if the expiry has been replaced or erased. */
+/** Null if the expiry has been replaced or erased, or was set too early to count. */
 async function planStep(
   { store }: PurgeContext,
   target: OwnedPartition,
   index: KeyIndex,
   state: IndexState,
-  [entry, { offset }]: LatestOfKey,
-  nowMs: number,
+  [entry, { offset, timestamp }]: LatestOfKey,
+  { nowMs, setAfterMs }: { readonly nowMs: number; readonly setAfterMs: number },
 ): Promise<Step | null> {
   const companion = new SearchKey(bytesOf(dueOfEntry(entry).companion));
   const location = await askIndex(() => state.latest(companion));
@@ -74,6 +91,7 @@ async function planStep(
   const expiry = record && expiryOf(record.value);
   if (expiry === null || expiry.id !== state.ledger.id) return null;
   const { after, at, id } = expiry;
+  if ((after === undefined ? timestamp : at - after) <= setAfterMs) return null;
   const key = new SearchKey(bytesOf(streamOf(companion.binary)));
   const erasure = erasureRecord({ id, key: key.binary });
   if (after === undefined) return { input: erasure, conditions: [[companion, offset]] };

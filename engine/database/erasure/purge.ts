@@ -74,6 +74,7 @@ class Purge {
   readonly #context: PurgeContext;
   readonly #target: OwnedPartition;
   readonly #log: Log;
+  readonly #startOffset: number;
   readonly #moves = new RecordMoves();
   /** Their index entries have to change. */
   readonly #done: OffsetRange[] = [];
@@ -83,6 +84,7 @@ class Purge {
     this.#context = context;
     this.#target = target;
     this.#log = target.partition.log;
+    this.#startOffset = this.#log.logStartOffset;
   }
 
   async all(): Promise<void> {
@@ -108,7 +110,7 @@ class Purge {
       if (error instanceof CorruptIndex && state !== undefined) state.runs.isCorrupt = true;
       // A reader of the index reports a close in this way.
       const isExpected = [KafkaError, CleaningAborted, CorruptIndex].some((kind) => error instanceof kind);
-      if (!isExpected && !this.#context.lifetime.isStopped && !this.#target.partition.isGone) throw error;
+      if (!isExpected && !this.#context.lifetime.isStopped && this.#log.isOpen) throw error;
       this.left.add((error as Error).message);
       return false;
     }
@@ -131,7 +133,10 @@ class Purge {
     const [log, { store }] = [this.#log, this.#context];
     const [erasures, end] = [new Erasures(state.ledger.pending.notes), state.endOffset];
     const found = await findErased(state, erasures, log, store.clock);
-    if (await this.#hasErasedFront(erasures)) found.add(log.readableSegments[0]!.baseOffset);
+    // The index does not know the records below the log start.
+    if ((await this.#hasErasedFront(erasures)) || log.logStartOffset > this.#startOffset) {
+      for (const { baseOffset } of log.readableSegments) if (baseOffset < log.logStartOffset) found.add(baseOffset);
+    }
     this.#requireOpen();
     if (found.has(log.activeBaseOffset)) await log.roll();
     this.#done.push([0, log.logStartOffset]);

@@ -7,8 +7,8 @@ export class ErasureLedger {
   pending = new Erasures();
   /** The timestamp of the oldest of them, or -Infinity if records were deleted unseen, which may have been erasures. */
   dueSinceMs = Infinity;
-  /** No stream expires before this time. */
-  earliestExpiryMs = 0;
+  /** No stream expires before these times. See ExpiryTime. */
+  readonly earliestExpiryMs = { believed: 0, shown: 0 };
   readonly #idOf: () => string | null;
   #id: string | null = null;
   /** The index may have erasures that came before their topic's ID was known here. */
@@ -34,6 +34,12 @@ export class ErasureLedger {
     if (note.id !== this.id) return;
     this.pending.add(note);
     this.dueSinceMs = Math.min(this.dueSinceMs, timestamp);
+  }
+
+  addExpiry(atMs: number): void {
+    const earliest = this.earliestExpiryMs;
+    earliest.believed = Math.min(earliest.believed, atMs);
+    earliest.shown = Math.min(earliest.shown, atMs);
   }
 
   /** `found` are all that the index has, in order. */

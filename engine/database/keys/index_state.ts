@@ -199,7 +199,7 @@ export class IndexState {
     const expiry = key === companionKey(streamOf(key), EXPIRY) ? expiryOf(record.value) : null;
     if (expiry === null) return;
     this.#memtable.add(dueEntry(expiry.at, key), withoutHint(record));
-    this.ledger.earliestExpiryMs = Math.min(this.ledger.earliestExpiryMs, expiry.at);
+    this.ledger.addExpiry(expiry.at);
   }
 
   /** A marker has no records here. */

@@ -1,13 +1,20 @@
 /** What a database or a node does by itself, driven by the test kit's clock. */
-import { describe, expect, test } from "bun:test";
+import { afterAll, describe, expect, test } from "bun:test";
 import { Kafka, logLevel } from "kafkajs";
+import { openOn } from "../../../../engine/embed/database/database.ts";
+import type { Topic } from "../../../../engine/embed/index.ts";
+import { systemMachine } from "../../../../engine/embed/machine.ts";
 import { testBroker, testDatabase } from "../../../../engine/embed/testing/index.ts";
 import type { TestClock } from "../../../../engine/embed/testing/index.ts";
+import { LeapingClock } from "../../../../engine/io/leaping_clock.ts";
 import { recordsOf, valuesOf } from "../../../support/connection/erasure_contract.ts";
 import { filesWith } from "../../../support/connection/holders.ts";
 import { nodesIn } from "../../../support/connection/places.ts";
 import { range } from "../../../support/connection/queue_contract.ts";
 import { until } from "../../../support/programs/until.ts";
+import { newFolder, removeFolders } from "../folders.ts";
+
+afterAll(removeFolders);
 
 const [MINUTE, HOUR] = [60_000, 3_600_000];
 const KEY = "erase-me@example.org";
@@ -63,6 +70,28 @@ describe.each([
     await untilTicking(clock, "they have expired", async () => (await valuesOf(topic, { limit: 2 })).length < 2);
     expect(await valuesOf(topic)).toEqual(["anew"]);
   });
+});
+
+test("what has expired while a database was closed is gone when it opens, unless its clock may be wrong", async () => {
+  const [dir, clock] = [newFolder(), new LeapingClock()];
+  const run = async (work: (topic: Topic<unknown>) => Promise<unknown>) => {
+    await using db = await openOn(dir, {}, { ...systemMachine(undefined), clock });
+    const topic = await db.topic("t");
+    const keys = await Array.fromAsync(topic.keys());
+    await work(topic);
+    return keys;
+  };
+  const add = (key: string, after: number) => (topic: Topic<unknown>) =>
+    Promise.all([topic.append({ key, value: 1 }), topic.expire(key, { after })]);
+  await run((topic) => Promise.all([add("short", MINUTE)(topic), add("long", 24 * HOUR)(topic)]));
+  clock.leap(2 * MINUTE);
+  expect(await run(async () => {})).toEqual(["long"]);
+  clock.leap(365 * 24 * HOUR);
+  expect(await run(add("new", MINUTE))).toEqual(["long"]);
+  clock.leap(2 * MINUTE);
+  expect(await run(async () => {})).toEqual(["long"]);
+  clock.leap(24 * HOUR);
+  expect(await run(async () => {})).toEqual([]);
 });
 
 test("the bytes leave a minute later without a client, with those of aborted transactions", async () => {
