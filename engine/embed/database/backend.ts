@@ -29,6 +29,7 @@ export interface Backend {
   /** To the broker that has the database's share groups. */
   link(): Promise<Link>;
   openTopic(name: string, wish: TopicWish): Promise<BackendTopic>;
+  hasTopic(name: string): Soon<boolean>;
   topicNames(): Soon<Iterable<string>>;
   deleteTopic(name: string): Promise<boolean>;
   /** May also throw synchronously. */

@@ -23,12 +23,22 @@ export function handleOf(backend: Backend): Database {
   return new DatabaseHandle(new Session(backend)) as unknown as Database;
 }
 
+/** Throws UsageError. */
+export function sessionOf(database: object): Session {
+  if (database instanceof DatabaseHandle) return DatabaseHandle.sessionOf(database);
+  throw new UsageError("give a database: the awaited result of openDatabase or connect");
+}
+
 /** Implements `Connection` and `Database` of api.ts, which documents the methods. */
 class DatabaseHandle {
   readonly #session: Session;
 
   constructor(session: Session) {
     this.#session = session;
+  }
+
+  static sessionOf(database: DatabaseHandle): Session {
+    return database.#session;
   }
 
   topic(name: string, options: TopicOptions & { readonly values?: string | AnyCodec } = {}): Promise<TopicHandle> {

@@ -97,6 +97,10 @@ export class LocalBackend implements Backend, LocalTopicContext {
     return new LocalTopic(this, topic, sources);
   }
 
+  hasTopic(name: string): boolean {
+    return this.engine.currentImage().topic(name) !== undefined;
+  }
+
   topicNames(): string[] {
     return Array.from(this.engine.currentImage().topics(), ({ name }) => name);
   }

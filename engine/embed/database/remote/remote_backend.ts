@@ -154,6 +154,10 @@ export class RemoteBackend implements Backend {
     return topic;
   }
 
+  async hasTopic(name: string): Promise<boolean> {
+    return (await this.existingTopic(name)) !== null;
+  }
+
   topicNames(): Promise<string[]> {
     return this.#link.operations.run(topicNames);
   }
