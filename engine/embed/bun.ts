@@ -6,4 +6,4 @@ const engine = (prebuiltEngine() ?? require("./entry.ts")) as typeof Sources;
 
 export const { AppendAborted, ConflictError, DataDirectoryError, DiskFault, KafkaError, UsageError } = engine;
 export const { EmbeddedLog, UnknownOutcomeError, connect, openDatabase, openLog, startBroker } = engine;
-export const { checkDatabase, recoverDatabase, restoreDatabase } = engine;
+export const { checkDatabase, recoverDatabase, restoreDatabase, streamHandler } = engine;

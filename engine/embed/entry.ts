@@ -35,7 +35,7 @@ const { api, brokers, workers } = (shared[ENGINE_KEY] ??= {
 });
 if (process.execArgv.includes("--hot")) for (const worker of workers) void worker.close();
 export const { AppendAborted, DataDirectoryError, DiskFault, KafkaError, UnknownOutcomeError, UsageError } = api;
-export const { ConflictError, EmbeddedLog, checkDatabase, recoverDatabase, restoreDatabase } = api;
+export const { ConflictError, EmbeddedLog, checkDatabase, recoverDatabase, restoreDatabase, streamHandler } = api;
 export const connect = acrossJestFiles(api.connect);
 export const openDatabase = acrossJestFiles(api.openDatabase);
 export const openLog = acrossJestFiles(api.openLog);

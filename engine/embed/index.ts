@@ -18,6 +18,10 @@ export { checkDatabase, recoverDatabase, restoreDatabase } from "./repair_databa
 export type {
   DamagedPartition, DatabaseProblem, RecoverOptions, RestoreOptions, RestoredDatabase,
 } from "./database/repair/api.ts";
+export { streamHandler } from "./stream_handler.ts";
+export type {
+  StreamAccess, StreamAction, StreamHandler, StreamHandlerOptions, StreamTokenOptions,
+} from "./http/api.ts";
 export { ConflictError } from "../database/conflict_error.ts";
 export { UnknownOutcomeError } from "../core/model/unknown_outcome.ts";
 export { openLog } from "./open_log.ts";

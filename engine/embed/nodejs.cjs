@@ -16,3 +16,4 @@ exports.openLog = engine.openLog;
 exports.recoverDatabase = engine.recoverDatabase;
 exports.restoreDatabase = engine.restoreDatabase;
 exports.startBroker = engine.startBroker;
+exports.streamHandler = engine.streamHandler;

@@ -22,7 +22,7 @@ export interface LoginParts {
   readonly image: () => MetadataImage;
 }
 
-type Login = Extract<SaslStep, { kind: "done" }>;
+type Login = Extract<SaslStep, { kind: "done" }> & { readonly credentials: Credentials };
 
 const CACHED_MAX = 1_000;
 /** A cached token is verified again after this long, in case its signing key was withdrawn. */
@@ -36,7 +36,7 @@ const PENDING_MAX = 256;
  *
  * Invariant: a cached login ends when the listener's settings or the stored credentials change.
  *
- * Owner: the registry's port. Errors: `principalOf` rejects with RegistryError.
+ * Owner: the registry's port, or that for streams. Errors: `principalOf` rejects with RegistryError.
  */
 export class Logins {
   readonly #parts: LoginParts;
@@ -65,6 +65,12 @@ export class Logins {
     if (login !== null && clock.wallMs() < (login.expiresAtMs ?? Infinity)) return { type: USER, name: login.user };
     logger.warn("a login to the schema registry failed", { peer });
     throw unauthenticated("Invalid user name, password or token");
+  }
+
+  /** For a port that passes a password on to the brokers. Null unless the header has a valid one. */
+  async loginOf(header: string, peer: string): Promise<Pick<Login, "user" | "credentials"> | null> {
+    const { sasl } = this.#parts.gate;
+    return sasl === null || !/^basic /i.test(header) ? null : this.#loginOf(header, sasl, peer);
   }
 
   #loginOf(header: string, sasl: SaslRules, peer: string): Promise<Login | null> {
@@ -107,7 +113,7 @@ export class Logins {
     const send = async (token: Uint8Array): Promise<Uint8Array> => {
       const step = await exchange.take(token);
       if (step.kind === "failed") throw new KafkaError(ErrorCode.SASL_AUTHENTICATION_FAILED, step.reason);
-      if (step.kind === "done") login = step;
+      if (step.kind === "done") login = { ...step, credentials };
       return step.token;
     };
     try {

@@ -25,6 +25,7 @@ import { prepareDirectories, readConfig, settingsOfSecure, writeConfig } from ".
 import { HTTP_FLAGS, httpPlacesOf, serveStatus } from "./serve_health.ts";
 import { serveNode } from "./serve_node.ts";
 import { PAGE_FLAGS } from "./serve_page.ts";
+import { STREAM_FLAGS } from "./streams/stream_flags.ts";
 import { statusAccess } from "./status_access.ts";
 
 /** `millrace serve`: a node, or with --brokers the supervisor of several. */
@@ -99,6 +100,7 @@ export const serveCommand: Command = {
       value: "NAME",
       help: "listener whose TLS and users the registry has (default: the most secure)",
     },
+    ...STREAM_FLAGS,
     ...PAGE_FLAGS,
   },
   notes: `

@@ -41,6 +41,7 @@ import type * as RegistryFlags from "./registry_flags.ts";
 import { markSecured } from "./secured_directory.ts";
 import { planPage, servePage } from "./serve_page.ts";
 import type { PageAddress } from "./serve_page.ts";
+import type * as StreamPorts from "./streams/stream_port.ts";
 import { tellUnheard } from "./unheard.ts";
 import type * as ZooKeeperPort from "./zookeeper_port.ts";
 
@@ -102,6 +103,8 @@ export async function serveNode(plan: NodePlan, platform: Platform, log: NodeLog
   if (hasZnodes) loadZooSources().checkHostedSources(flags.text("zookeeper-config"));
   const hasRegistry = flags.has("registry-port") || flags.has("registry-listener");
   const registry = hasRegistry ? loadRegistryFlags().planRegistry(flags, config.listeners, start.net) : undefined;
+  const hasStreams = flags.has("http-port") || flags.has("http-origin");
+  const streams = hasStreams ? loadStreamPort().planStreams(flags, config, start.net) : null;
   const founders = flags.has("founders") ? loadFounders().parseFounders(flags) : null;
   const isEmpty = founders !== null && (plan.wasEmpty === true || loadFounders().isEmptyNode(config));
   const status = new NodeStatus(platform.clock, isEmpty, plan.hasStatus);
@@ -115,7 +118,7 @@ export async function serveNode(plan: NodePlan, platform: Platform, log: NodeLog
       const waiting = (reason: string): void => status.waiting(reason);
       await keepingAlive(loadFounders().waitForFounders({ founders, platform, logger, waiting, signalled }));
     }
-    const services = { topics, scramUsers, registry, zoo };
+    const services = { topics, scramUsers, registry, streams, zoo };
     const run = { start, platform, logger, settings, owner, signalled, status, ...services, cancelSlowStop() {} };
     return await serveAs(place === null ? config : owner.configWith(place), run);
   } finally {
@@ -143,6 +146,7 @@ interface Run extends Pick<NodePlan, "topics" | "scramUsers"> {
   readonly status: NodeStatus;
   readonly zoo: ZooService | null;
   registry: NodeOptions["registry"];
+  streams: StreamPorts.StreamPlan | null;
   /** Of the warning about a slow stop. */
   cancelSlowStop: Cancel;
 }
@@ -173,8 +177,13 @@ async function serveAs(config: BrokerConfig, run: Run, joinGraceMs = 0): Promise
   if (registry !== undefined) run.registry = { ...run.registry!, port: registry.port };
   status.started(node, znodes?.status);
   const serving = new Lifetime(platform.clock);
+  let streams: StreamPorts.StreamPort | null = null;
   try {
     await Promise.race([node.ready.then(() => createTopics(broker, run, serving)), signalled]);
+    if (run.streams !== null) {
+      streams = loadStreamPort().serveStreams(run.streams, broker, probe);
+      run.streams = { ...run.streams, port: streams.port };
+    }
   } catch (error) {
     serving.stop();
     await node.stop();
@@ -191,7 +200,7 @@ async function serveAs(config: BrokerConfig, run: Run, joinGraceMs = 0): Promise
   const page = pagePlan === null || broker === null ? null : servePage(pagePlan, broker, probe);
   const stopTelling = tellUnheard(logger);
   const head = broker === null ? controllerLine(config, dirs[0]) : readyLines(broker, config, dirs);
-  const services = [znodes?.line, registry && `registry: ${registry.url}\n`, page?.line];
+  const services = [znodes?.line, registry && `registry: ${registry.url}\n`, streams?.line, page?.line];
   owner.ready({ node, text: head + services.join(""), page: page?.address ?? null });
   if (broker !== null) watchLoop(serving, platform.clock, logger);
   if (broker !== null) warnOfMissingCodecs((text) => run.settings.warn(text));
@@ -204,6 +213,7 @@ async function serveAs(config: BrokerConfig, run: Run, joinGraceMs = 0): Promise
   if (typeof end !== "string" && end.kind === "removed") owner.removed?.(node);
   status.stopping();
   page?.stop();
+  if (streams !== null) await keepingAlive(streams.stop());
   const isWhole = await keepingAlive(node.stop(HAND_OVER_MS_MAX));
   run.cancelSlowStop();
   stopTelling();
@@ -266,6 +276,10 @@ function loadFounders(): typeof Founders {
 
 function loadZooKeeperPort(): typeof ZooKeeperPort {
   return require("./zookeeper_port.ts") as typeof ZooKeeperPort;
+}
+
+function loadStreamPort(): typeof StreamPorts {
+  return require("./streams/stream_port.ts") as typeof StreamPorts;
 }
 
 function loadRegistryFlags(): typeof RegistryFlags {

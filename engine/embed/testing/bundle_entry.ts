@@ -18,6 +18,7 @@ export {
   recoverDatabase,
   restoreDatabase,
   startBroker,
+  streamHandler,
 } from "../entry.ts";
 
 export const testBroker: typeof kit.testBroker = acrossJestFiles(kit.testBroker);

@@ -68,11 +68,16 @@ export function serveHttp(net: Net, options: HttpOptions): Listener {
   };
 }
 
+/** Also a request of the runtime's own server. */
+interface WithHeaders {
+  readonly headers: { get(name: string): string | null | undefined; has(name: string): boolean };
+}
+
 /**
  * Prevents DNS rebinding: any site can point its name at this machine, but an IP address cannot be rebound. The port is
  * ignored because tunnels and containers remap it.
  */
-export function isForOwnHost({ headers }: HttpRequest, names: readonly string[]): boolean {
+export function isForOwnHost({ headers }: WithHeaders, names: readonly string[]): boolean {
   const host = (headers.get("host") ?? "").toLowerCase().replace(/:\d+$/, "");
   const isNamed = host !== "" && names.some((name) => name.toLowerCase() === host);
   return isNamed || /^(localhost|\d+\.\d+\.\d+\.\d+|\[[\da-f:.]+\])$/.test(host);
@@ -82,7 +87,7 @@ export function isForOwnHost({ headers }: HttpRequest, names: readonly string[])
  * A script cannot remove these headers. The fetch of Node.js sends Accept-Language too, but with Sec-Fetch-Mode, which
  * a script cannot set and a browser never sends without Sec-Fetch-Site.
  */
-export function isFromBrowser({ headers }: HttpRequest): boolean {
+export function isFromBrowser({ headers }: WithHeaders): boolean {
   if (headers.has("origin") || headers.has("sec-fetch-site")) return true;
   return headers.has("accept-language") && !headers.has("sec-fetch-mode");
 }

@@ -25,7 +25,9 @@ export function withImageFlags(
     if (port !== undefined && /^\d+$/.test(port)) flags = flags.with(name, `${address}:${port}`);
   }
   const isTaken = (port: number): boolean =>
-    ["port", "page-port", ...STATUS_FLAGS].some((name) => typed.text(name)?.split(":").at(-1) === String(port));
+    ["port", "http-port", "page-port", ...STATUS_FLAGS].some(
+      (name) => typed.text(name)?.split(":").at(-1) === String(port),
+    );
   const spare = STATUS_FLAGS.find((name) => !typed.has(name));
   if (spare !== undefined && !isTaken(HEALTH_PORT) && isFree(HEALTH_PORT)) {
     flags = flags.with(spare, `${address}:${HEALTH_PORT}`);

@@ -65,6 +65,12 @@ export class Link {
     return this.#own.host === "localhost" ? "127.0.0.1" : this.#own.host;
   }
 
+  /** For a client that makes its own connections. */
+  get server(): { readonly servers: string; readonly dialer: Dialer; readonly login?: Credentials } {
+    const [{ host, port }, login] = [this.#own, this.#login];
+    return { servers: formatHostAndPort(host, port), dialer: this.#dialer(), ...(login !== null && { login }) };
+  }
+
   close(): void {
     const streams = this.#streams;
     this.#streams = new Set();
@@ -78,10 +84,8 @@ export class Link {
   }
 
   #connect(): Promise<Cluster> {
-    const login = this.#login;
-    const options = { dialer: this.#dialer(), answerMsMax: RESPONSE_TIMEOUT_MS, ...(login !== null && { login }) };
-    const { host, port } = this.#own;
-    return Cluster.connect(formatHostAndPort(host, port), CLIENT_ID, this.#broker.clock, options);
+    const { servers, ...options } = this.server;
+    return Cluster.connect(servers, CLIENT_ID, this.#broker.clock, { ...options, answerMsMax: RESPONSE_TIMEOUT_MS });
   }
 
   #dialer(): Dialer {

@@ -20,5 +20,6 @@ test("exports its API by name, and nothing else", async () => {
     "recoverDatabase",
     "restoreDatabase",
     "startBroker",
+    "streamHandler",
   ]);
 });

@@ -18,7 +18,7 @@ export interface ServiceHealth {
   readonly brokers?: readonly { slot: number; nodeId: number; pid: number; state: string; restarts: number }[];
 }
 
-function freeRun(length: number): number {
+export function freeRun(length: number): number {
   for (let [first, last] = [0, 0]; ;) {
     const port = freePort();
     if (port !== last + 1) first = port;

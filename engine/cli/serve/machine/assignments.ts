@@ -26,7 +26,7 @@ import type { Assignment, FirstPlace } from "./messages.ts";
 import { checkSlotPorts, firstAddress, furtherProperties } from "./slot_properties.ts";
 import type { SupervisedBroker } from "./supervised_broker.ts";
 
-const PORT_FLAGS = ["controller-port", "page-port", "registry-port", "zookeeper-port"];
+const PORT_FLAGS = ["controller-port", "http-port", "page-port", "registry-port", "zookeeper-port"];
 
 export interface MachineSettings {
   readonly machine: MachinePlan;

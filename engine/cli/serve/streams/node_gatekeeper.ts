@@ -1,0 +1,148 @@
+import type { Credentials } from "../../../cluster/client/sasl_login.ts";
+import { storedToken } from "../../../cluster/metadata/preserved.ts";
+import { UsageError } from "../../../core/model/errors.ts";
+import { ANONYMOUS, USER } from "../../../core/model/principal.ts";
+import type { Principal } from "../../../core/model/principal.ts";
+import type { StreamAccess, StreamAction, StreamTokenOptions } from "../../../embed/http/api.ts";
+import type { Gatekeeper } from "../../../embed/http/handler.ts";
+import { HttpRefusal } from "../../../embed/http/reply.ts";
+import type { Reply } from "../../../embed/http/reply.ts";
+import type { Streams } from "../../../embed/http/streams.ts";
+import { claimsOf, signToken, verifyToken } from "../../../embed/http/tokens.ts";
+import type { Claims } from "../../../embed/http/tokens.ts";
+import type { Soon } from "../../../io/disk.ts";
+import { Logins } from "../../../registry/logins.ts";
+import { RegistryCode, RegistryError } from "../../../registry/state/errors.ts";
+import type { Broker } from "../../../server/kafka/broker.ts";
+import { isFromBrowser } from "../../../server/net/http.ts";
+import type { Need } from "../../../server/security/authorizer.ts";
+import { DELETE_TOPIC, READ_TOPIC, WRITE_TOPIC } from "../../../server/security/needs.ts";
+import { entranceOf } from "../../../tools/ui/entrance.ts";
+import { TokenSigners } from "./token_signers.ts";
+import { UserStreams } from "./user_streams.ts";
+
+interface Caller {
+  readonly principal: Principal;
+  readonly login: Credentials | null;
+}
+
+const NOBODY: Caller = { principal: ANONYMOUS, login: null };
+/** Every write has a condition, which reads. */
+const NEEDS: Readonly<Record<StreamAction, readonly Need[]>> = {
+  read: [READ_TOPIC],
+  create: [WRITE_TOPIC, READ_TOPIC],
+  append: [WRITE_TOPIC, READ_TOPIC],
+  delete: [DELETE_TOPIC, WRITE_TOPIC, READ_TOPIC],
+};
+
+/** Admits the users of a node's listener, by their password or by a token that one of them has asked for. */
+export class NodeGatekeeper implements Gatekeeper {
+  readonly #broker: Broker;
+  readonly #addressOf: (request: Request) => string | undefined;
+  readonly #users: UserStreams;
+  readonly #signers: TokenSigners;
+  /** Null if no listener asks for a login. */
+  readonly #logins: Logins | null;
+
+  constructor(broker: Broker, host: string, addressOf: (request: Request) => string | undefined) {
+    const { clock, logger, store } = broker;
+    const entrance = entranceOf(store.config.listeners, host);
+    const gate = broker.gates.get(entrance.listener);
+    this.#broker = broker;
+    this.#addressOf = addressOf;
+    this.#users = new UserStreams(broker, entrance);
+    this.#signers = new TokenSigners(broker, gate);
+    this.#logins =
+      entrance.entry === "password" ? new Logins({ gate: gate!, clock, logger, image: () => store.image }) : null;
+  }
+
+  admit(request: Request, access: StreamAccess, token: string | null): Soon<Streams> {
+    const streamsOf = (caller: Caller): Soon<Streams> => {
+      const setsExpiry =
+        access.action === "create" && ["stream-ttl", "stream-expires-at"].some((name) => request.headers.has(name));
+      this.#authorize(request, caller, access.topic, setsExpiry ? "delete" : access.action);
+      return this.#users.of(caller.login);
+    };
+    if (this.#logins === null && this.#broker.gates.size > 0 && this.#broker.gates.values().some(({ asks }) => asks)) {
+      throw new HttpRefusal(
+        403,
+        "the broker has begun to ask for client certificates, which this port cannot: use Kafka's protocol",
+      );
+    }
+    if (token !== null) return streamsOf(this.#ownerOf(token, access));
+    return this.#logins === null ? streamsOf(NOBODY) : this.#logIn(request, this.#logins).then(streamsOf);
+  }
+
+  async issueToken(request: Request, body: Uint8Array): Promise<Reply> {
+    const caller = this.#logins === null ? NOBODY : await this.#logIn(request, this.#logins);
+    let claims: Claims;
+    try {
+      claims = claimsOf(JSON.parse(Buffer.from(body).toString()) as StreamTokenOptions, this.#broker.clock.wallMs());
+    } catch (error) {
+      throw new HttpRefusal(400, error instanceof UsageError ? error.message : "send the options as JSON");
+    }
+    for (const action of claims.actions) this.#authorize(request, caller, claims.topic, action);
+    const { id, secret } =
+      caller.login === null
+        ? { id: "", secret: this.#openSecret }
+        : await this.#signers.of(caller.principal, claims.expiresAtMs, await this.#users.of(caller.login));
+    const token = signToken({ ...claims, signer: id }, secret);
+    const text = JSON.stringify({ token, expiresAt: new Date(claims.expiresAtMs).toISOString() });
+    return { status: 200, headers: { "content-type": "application/json" }, body: text };
+  }
+
+  sweep(): void {
+    this.#users.sweep();
+  }
+
+  close(): Promise<void> {
+    return this.#users.close();
+  }
+
+  /** Without logins anyone may do anything, so it need not be secret. Tokens work, so that pages need no change. */
+  get #openSecret(): Uint8Array {
+    return Buffer.from(this.#broker.store.clusterId);
+  }
+
+  #ownerOf(token: string, access: StreamAccess): Caller {
+    const { clock, store } = this.#broker;
+    const secretOf = (id: string) => (this.#logins === null ? this.#openSecret : this.#signers.secretOf(id));
+    const { signer } = verifyToken(token, access, clock.wallMs(), secretOf);
+    if (this.#logins === null) return NOBODY;
+    const { owner } = storedToken(store.image, signer!)!;
+    const colon = owner.indexOf(":");
+    return {
+      principal: { type: owner.slice(0, colon), name: owner.slice(colon + 1) },
+      login: this.#signers.loginOf(signer!),
+    };
+  }
+
+  async #logIn(request: Request, logins: Logins): Promise<Caller> {
+    const [header, peer] = [request.headers.get("authorization"), this.#peerOf(request)];
+    const login = header === null ? null : await logins.loginOf(header, peer).catch(asBusy);
+    if (login !== null) return { principal: { type: USER, name: login.user }, login: login.credentials };
+    if (header !== null) this.#broker.logger.warn("a login to the port for streams failed", { peer });
+    // A browser would ask for a password, and then send it with every request.
+    const challenge = isFromBrowser(request) ? {} : { "www-authenticate": 'Basic realm="Millrace", charset="UTF-8"' };
+    throw new HttpRefusal(401, "give the name and password of a user of the broker, or a token", challenge);
+  }
+
+  /** A client must not escape an ACL for its address by closing the connection early. */
+  #peerOf(request: Request): string {
+    const address = this.#addressOf(request);
+    if (address === undefined) throw new HttpRefusal(400, "the connection has closed: wait for the response");
+    return address;
+  }
+
+  /** Brokers see only this node's address, so the ACLs for the client's are checked here. */
+  #authorize(request: Request, { principal }: Caller, topic: string, action: StreamAction): void {
+    const rights = this.#broker.access?.authorizer.rightsOf(principal, this.#peerOf(request));
+    if (rights === undefined || NEEDS[action].every((need) => rights.allow(need, topic))) return;
+    throw new HttpRefusal(403, `${principal.name} is not authorized to do this with ${topic}: see \`millrace acls\``);
+  }
+}
+
+function asBusy(error: unknown): never {
+  const isBusy = error instanceof RegistryError && error.code === RegistryCode.TOO_MANY_REQUESTS;
+  throw isBusy ? new HttpRefusal(429, "too many logins at once: retry in a moment") : error;
+}

@@ -1,0 +1,141 @@
+import { describeError } from "../../core/model/errors.ts";
+import type { Machine } from "../../database/machine.ts";
+import type { Soon } from "../../io/disk.ts";
+import type { StreamAccess, StreamAction } from "./api.ts";
+import { Bodies } from "./bodies.ts";
+import { LiveReaders } from "./live_readers.ts";
+import { describe, read, reconnectLater } from "./reads.ts";
+import { HttpRefusal, failureOf, refusalOf } from "./reply.ts";
+import type { Reply } from "./reply.ts";
+import { nameOf } from "./request_parts.ts";
+import { METHODS } from "./site_policy.ts";
+import type { SitePolicy } from "./site_policy.ts";
+import { Streams } from "./streams.ts";
+import { tokenIn } from "./tokens.ts";
+import { append, create, remove } from "./writes.ts";
+
+export interface HandlerSettings {
+  /** Ends with a slash. */
+  readonly path: string;
+  readonly site: SitePolicy;
+  readonly maxBodyBytes: number;
+  readonly maxRequests: number;
+  readonly longPollTimeout: number;
+}
+
+/** Decides who may do what. Its methods throw HttpRefusal. */
+export interface Gatekeeper {
+  /** Returns the streams as this client sees them, or the response. */
+  admit(request: Request, access: StreamAccess, token: string | null): Soon<Streams | Response>;
+  /** Serves `POST /tokens`. */
+  issueToken?(request: Request, body: Uint8Array): Promise<Reply>;
+}
+
+/** Carries an error of the program's own code past the handler, whose server should see it. */
+export class ProgramError extends Error {}
+
+export const DEFAULT_LIMITS = { maxBodyBytes: 1 << 20, maxRequests: 10_000, longPollTimeout: 7_000 };
+const ACTIONS: ReadonlyMap<string, StreamAction> = new Map([
+  ["GET", "read"],
+  ["HEAD", "read"],
+  ["PUT", "create"],
+  ["POST", "append"],
+  ["DELETE", "delete"],
+]);
+
+/** Handler: takes a request through the site policy, the limits and the gatekeeper to its operation. */
+export class Handler {
+  readonly #machine: Machine;
+  readonly #settings: HandlerSettings;
+  readonly #gatekeeper: Gatekeeper;
+  readonly #bodies: Bodies;
+  readonly #readers: LiveReaders;
+  #pendingCount = 0;
+  #isClosed = false;
+
+  constructor(machine: Machine, settings: HandlerSettings, gatekeeper: Gatekeeper) {
+    this.#machine = machine;
+    this.#settings = settings;
+    this.#gatekeeper = gatekeeper;
+    this.#bodies = new Bodies(machine.clock, settings.maxBodyBytes);
+    this.#readers = new LiveReaders(machine, (error) => void this.#refusalOf(error));
+  }
+
+  readonly fetch = async (request: Request): Promise<Response> => {
+    let reply: Reply | Response;
+    this.#pendingCount++;
+    try {
+      reply = await this.#route(request);
+    } catch (error) {
+      if (error instanceof ProgramError) throw error.cause;
+      const refusal = this.#refusalOf(error);
+      const isPassing = refusal.headers["retry-after"] !== undefined && request.headers.has("last-event-id");
+      reply = isPassing ? reconnectLater() : refusal.reply;
+    } finally {
+      this.#pendingCount--;
+    }
+    return reply instanceof Response ? reply : this.#settings.site.respond(request, reply);
+  };
+
+  close(): void {
+    this.#isClosed = true;
+    this.#readers.close();
+  }
+
+  #route(request: Request): Soon<Reply | Response> {
+    const { maxRequests, path: base, site } = this.#settings;
+    const { method, url } = request;
+    if (method === "OPTIONS") return site.preflight();
+    site.check(request);
+    if (this.#isClosed) throw stopping();
+    if (this.#pendingCount + this.#readers.eventStreamCount > maxRequests) {
+      throw new HttpRefusal(429, "too many requests are under way: retry in a moment");
+    }
+    // Parsing the whole URL would take a good part of an append's time.
+    const mark = url.indexOf("?");
+    const path = url.slice(url.indexOf("/", url.indexOf("//") + 2), mark < 0 ? url.length : mark);
+    const query = mark < 0 ? null : new URLSearchParams(url.slice(mark + 1));
+    if (!path.startsWith(base)) {
+      const gatekeeper = this.#gatekeeper;
+      if (path !== "/tokens" || method !== "POST" || gatekeeper.issueToken === undefined) {
+        throw new HttpRefusal(404, `write the path of a stream as ${base}TOPIC/KEY`);
+      }
+      return this.#bodies.use(request, (body) => gatekeeper.issueToken!(request, body));
+    }
+    const [name, action] = [nameOf(path.slice(base.length), query), ACTIONS.get(method)];
+    if (action === undefined) throw new HttpRefusal(405, `use one of ${METHODS}`, { allow: METHODS });
+    if (name.key === null && action !== "read") {
+      throw new HttpRefusal(405, `a partition can only be read: write to ${base}TOPIC/KEY`, { allow: "GET, HEAD" });
+    }
+    const serve = (streams: Streams | Response): Soon<Reply | Response> => {
+      if (!(streams instanceof Streams)) return streams;
+      if (method === "HEAD") return describe(streams, name);
+      if (method === "DELETE") return remove(streams, name);
+      if (method === "GET") {
+        return read(streams, name, {
+          request,
+          query,
+          readers: this.#readers,
+          longPollMs: this.#settings.longPollTimeout,
+        });
+      }
+      if ((request.headers.get("content-encoding") ?? "identity") !== "identity") {
+        throw new HttpRefusal(415, "send the body without a Content-Encoding");
+      }
+      return this.#bodies.use(request, (body) => (method === "PUT" ? create : append)(streams, name, request, body));
+    };
+    const access = { action, topic: name.topic, key: name.key };
+    const admitted = this.#gatekeeper.admit(request, access, tokenIn(request, query));
+    return admitted instanceof Promise ? admitted.then(serve) : serve(admitted);
+  }
+
+  #refusalOf(error: unknown): HttpRefusal {
+    const refusal = refusalOf(error) ?? (this.#isClosed ? stopping() : null);
+    if (refusal === null) this.#machine.logger.warn("a request for a stream failed", { reason: describeError(error) });
+    return refusal ?? failureOf(error);
+  }
+}
+
+function stopping(): HttpRefusal {
+  return new HttpRefusal(503, "the server is stopping: retry, or use another node");
+}

@@ -1,0 +1,95 @@
+/** Converts between HTTP bodies and the values of records. No I/O. */
+import type { FetchedRecord } from "../../database/records.ts";
+import { utf8Of } from "../../io/text_bytes.ts";
+import { decodeText } from "../database/record_format.ts";
+import { HttpRefusal } from "./reply.ts";
+
+export const JSON_TYPE = "application/json";
+/** Each message repeats the key, so a small body could otherwise become a huge write. */
+const MESSAGES_MAX = 10_000;
+const [QUOTE, COMMA, BACKSLASH, SPACE] = [0x22, 0x2c, 0x5c, 0x20];
+const [OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT, CLOSE_OBJECT] = [0x5b, 0x5d, 0x7b, 0x7d];
+const lenientUtf8 = new TextDecoder("utf-8", { ignoreBOM: true });
+
+/** The part of a content type that counts in comparisons. */
+export function mediaTypeOf(contentType: string): string {
+  const end = contentType.indexOf(";");
+  return (end < 0 ? contentType : contentType.slice(0, end)).trim().toLowerCase();
+}
+
+/** The values of a body's records. JSON is cut and not encoded again, so large numbers keep their digits. */
+export function messagesOf(body: Uint8Array, mediaType: string): Uint8Array[] {
+  if (body.length === 0) return [];
+  if (mediaType !== JSON_TYPE) return [body];
+  try {
+    JSON.parse(decodeText(body));
+  } catch {
+    throw new HttpRefusal(400, "the body is not JSON in UTF-8: correct it, or use a stream of another content type");
+  }
+  const whole = trimmed(body, 0, body.length);
+  return whole[0] === OPEN_ARRAY ? elementsOf(whole) : [whole];
+}
+
+/** `array` is valid JSON. */
+function elementsOf(array: Uint8Array): Uint8Array[] {
+  const elements: Uint8Array[] = [];
+  for (let at = 1, start = 1, depth = 0; at < array.length; at++) {
+    const byte = array[at];
+    if (byte === QUOTE) {
+      for (at++; array[at] !== QUOTE; at++) if (array[at] === BACKSLASH) at++;
+    } else if (depth === 0 && (byte === COMMA || byte === CLOSE_ARRAY)) {
+      const element = trimmed(array, start, at);
+      if (element.length > 0 && elements.push(element) > MESSAGES_MAX) {
+        throw new HttpRefusal(413, `the array has over ${MESSAGES_MAX} messages: send them in several requests`);
+      }
+      start = at + 1;
+    } else if (byte === OPEN_ARRAY || byte === OPEN_OBJECT) depth++;
+    else if (byte === CLOSE_ARRAY || byte === CLOSE_OBJECT) depth--;
+  }
+  return elements;
+}
+
+function trimmed(json: Uint8Array, from: number, to: number): Uint8Array {
+  let [start, end] = [from, to];
+  while (start < end && json[start]! <= SPACE) start++;
+  while (end > start && json[end - 1]! <= SPACE) end--;
+  return json.subarray(start, end);
+}
+
+/** The content of a response. `withKeys` is for a whole partition, whose messages say where they belong. */
+export function contentOf(records: readonly FetchedRecord[], mediaType: string, withKeys: boolean): Uint8Array {
+  if (mediaType === JSON_TYPE) {
+    return utf8Of(`[${records.map((record) => (withKeys ? envelopeOf(record) : jsonOf(record.value))).join(",")}]`);
+  }
+  return Buffer.concat(records.flatMap(({ value }) => (typeof value === "string" ? utf8Of(value) : (value ?? []))));
+}
+
+function envelopeOf({ key, offset, timestamp, value }: FetchedRecord): string {
+  const keyText = key === null || typeof key === "string" ? key : lenientUtf8.decode(key);
+  return `{"offset":${offset},"timestamp":${timestamp},"key":${JSON.stringify(keyText)},"value":${jsonOf(value)}}`;
+}
+
+/** A Kafka producer can write anything, and one such record must not make the rest of a stream unreadable. */
+function jsonOf(value: FetchedRecord["value"]): string {
+  if (value === null) return "null";
+  let text: string | null = null;
+  try {
+    text = typeof value === "string" ? value : decodeText(value);
+    JSON.parse(text);
+    return text;
+  } catch {
+    return JSON.stringify(text ?? { base64: Buffer.from(value).toString("base64") });
+  }
+}
+
+export function isTextType(mediaType: string): boolean {
+  return mediaType === JSON_TYPE || mediaType.startsWith("text/");
+}
+
+/** The `data:` lines of an event. Every line break starts a new one, so content cannot forge a field or an event. */
+export function dataLinesOf(content: Uint8Array, mediaType: string): string {
+  if (!isTextType(mediaType)) return `data:${Buffer.from(content).toString("base64")}\n`;
+  const lines = lenientUtf8.decode(content).split(/\r\n|\r|\n/);
+  // A reader drops one space after the colon.
+  return lines.map((line) => `data:${line.startsWith(" ") ? " " : ""}${line}\n`).join("");
+}
