@@ -52,7 +52,7 @@ export async function startBroker(
   const { brokerProperties, cluster, prepareMillrace, millraceFlags } = suite;
   if (choice.kind === "address") return new GivenBroker(choice.host, choice.port);
   const all = { ...COMMON_PROPERTIES, ...brokerProperties, ...prepareMillrace?.(dir) };
-  if (cluster !== undefined) return startCluster(choice.kind, cluster, dir, all);
+  if (cluster !== undefined) return startCluster(choice.kind, cluster, dir, all, millraceFlags?.());
   const dataDir = join(dir, "data");
   const starter = choice.kind === "kafka"
     ? await kafkaStarter(dataDir, all)

@@ -48,10 +48,11 @@ export async function startCluster(
   cluster: ClusterKind,
   dir: string,
   properties: Properties,
+  millraceFlags: readonly string[] = [],
 ): Promise<OwnedBroker> {
   const all = { ...CLUSTER_PROPERTIES, ...properties };
   try {
-    if (kind === "millrace" && cluster === "millrace") return await startCombinedNodes(dir, all);
+    if (kind === "millrace" && cluster === "millrace") return await startCombinedNodes(dir, all, millraceFlags);
     return await startUnderKafkaController(kind, dir, all);
   } catch (error) {
     await Program.killAll();
@@ -64,7 +65,7 @@ function rackOf(id: number): Properties {
   return { "broker.rack": `RACK${id}` };
 }
 
-async function startCombinedNodes(dir: string, all: Properties): Promise<Cluster> {
+async function startCombinedNodes(dir: string, all: Properties, flags: readonly string[]): Promise<Cluster> {
   const ports = freePorts(2 * CLUSTER_BROKERS);
   const controllerAddress = (id: number) => `127.0.0.1:${ports[CLUSTER_BROKERS + id - 1]}`;
   const members = await Promise.all(
@@ -80,7 +81,7 @@ async function startCombinedNodes(dir: string, all: Properties): Promise<Cluster
       }),
     ),
   );
-  await Promise.all(members.map((member) => member.start()));
+  await Promise.all(members.map((member) => member.start(flags)));
   const nodes = members.map((member) => named(`millrace ${member.id}`, member));
   return new Cluster("millrace", `three of Millrace ${manifest.version}`, ports.slice(0, CLUSTER_BROKERS), nodes);
 }

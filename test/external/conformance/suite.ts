@@ -70,7 +70,7 @@ export interface Suite {
   readonly brokerProperties: Readonly<Record<string, string>>;
   /** Further properties, listeners among them, with their files in `dir`. Such a suite runs against Millrace alone. */
   readonly prepareMillrace?: (dir: string) => Readonly<Record<string, string>>;
-  /** Further flags of `millrace serve` for a single node. Such a suite also runs against Millrace alone. */
+  /** Further flags of `millrace serve` for a single node, or for each of a Millrace cluster. Such a suite also runs against Millrace alone. */
   readonly millraceFlags?: () => readonly string[];
   /** The cluster of three brokers (cluster.ts) that the suite runs on. Without it, the suite runs on a single node. */
   readonly cluster?: ClusterKind;

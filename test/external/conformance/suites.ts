@@ -1,5 +1,6 @@
 import { axonops } from "./axonops/suite.ts";
 import { withoutKafkaNodes } from "./cluster.ts";
+import { durableStreams, durableStreamsCluster } from "./durable_streams/suite.ts";
 import { franzGo, franzGoCluster } from "./franz_go/suite.ts";
 import { java, javaCluster } from "./java/suite.ts";
 import { confluent, kafkajs, platformatic } from "./javascript/suite.ts";
@@ -35,5 +36,7 @@ export const SUITES: readonly Suite[] = [
   kazoo,
   goZookeeper,
   curator,
+  durableStreams,
+  durableStreamsCluster,
   axonops,
 ];

@@ -128,8 +128,8 @@ export class Member {
   }
 
   /** Resolves when the broker reports that it is ready. */
-  async start(): Promise<void> {
-    this.#program = Program.start([process.execPath, SERVER_ENTRY, "serve", "--config", this.#config]);
+  async start(flags: readonly string[] = []): Promise<void> {
+    this.#program = Program.start([process.execPath, SERVER_ENTRY, "serve", "--config", this.#config, ...flags]);
     await this.#program.waitFor(/^millrace ready/m, READY_MS_MAX);
   }
 
