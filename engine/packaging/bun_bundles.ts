@@ -12,6 +12,7 @@ import { join } from "node:path";
 import type { BuildConfig, BuildOutput, BunPlugin } from "bun";
 import { BUN_BUNDLE } from "../embed/bun_bundle.ts";
 import { buildScript } from "../tools/ui/page_script.ts";
+import { WITH_BUNDLED_PACKAGE } from "./bundled_package.ts";
 import { LaterPart } from "./later_part.ts";
 import type { PartRules } from "./later_part.ts";
 import { LIBRARY_ENTRY, builtWebUi, changingSources, packedLibraries, withRelativePaths } from "./library_rules.ts";
@@ -87,7 +88,7 @@ async function build(entry: string, rules: PartRules, config: Partial<BuildConfi
     // Names stay, for stack traces and for the classes of errors.
     minify: { whitespace: true, syntax: true },
     banner: '"use strict";',
-    plugins: [resolving, builtWebUi(await buildScript()), changing],
+    plugins: [WITH_BUNDLED_PACKAGE, resolving, builtWebUi(await buildScript()), changing],
     ...config,
   });
 }

@@ -1,5 +1,6 @@
 /** The package.json of the library-only package, derived from that of `millrace`. */
 import manifest from "../../package.json" with { type: "json" };
+import { BUNDLED_PACKAGE } from "./bundled_package.ts";
 
 /** Only engine/cli loads these. */
 const COMMAND_ONLY: readonly string[] = ["asn1js", "bun", "pkijs"];
@@ -8,7 +9,7 @@ const OPTIONAL = /^@(aws-sdk|smithy)\//;
 
 export function libraryManifest(): Record<string, unknown> {
   const { version, description, license, type, main, types, typesVersions, exports, engines } = manifest;
-  const used = Object.entries(manifest.dependencies).filter(([name]) => !COMMAND_ONLY.includes(name));
+  const used = Object.entries(manifest.dependencies).filter(([name]) => ![...COMMAND_ONLY, BUNDLED_PACKAGE].includes(name));
   const peers = used.filter(([name]) => OPTIONAL.test(name));
   return {
     name: `${manifest.name}-lib`,

@@ -10,6 +10,7 @@ import { stampBuild } from "../embed/build_stamp.cjs";
 import { recordCommit } from "../io/system/commit.ts";
 import { buildScript } from "../tools/ui/page_script.ts";
 import { bundleForBun } from "./bun_bundles.ts";
+import { WITH_BUNDLED_PACKAGE, bundledNotice } from "./bundled_package.ts";
 import {
   LIBRARY_ENTRY,
   builtWebUi,
@@ -66,7 +67,7 @@ export async function bundleForNodejs({ entry, outFile, plugins = [] }: BundleOp
       "process.nextTick": "runtimeNextTick",
       ...Object.fromEntries(LATE_GLOBALS.map((name) => [name, `hostGlobal.${name}`])),
     },
-    plugins: [...plugins, builtWebUi(await buildScript()), TWINS, relativePaths(dirname(outFile))],
+    plugins: [...plugins, WITH_BUNDLED_PACKAGE, builtWebUi(await buildScript()), TWINS, relativePaths(dirname(outFile))],
   });
   const temporary = `${outFile}.${process.pid}`;
   await Bun.write(temporary, withoutSpaces(await outputs[0]!.text()));
@@ -106,6 +107,7 @@ if (import.meta.main) {
     await bundleForNodejs({ entry: TRANSFER_ENTRY, outFile: join(ROOT, "prebuilt", THREAD_FILE) });
     await bundleForNodejs({ entry: LIBRARY_ENTRY, outFile: join(ROOT, "prebuilt/engine.cjs") });
     await bundleForBun(join(ROOT, "prebuilt"));
+    await Bun.write(join(ROOT, "prebuilt/NOTICE"), bundledNotice());
   });
   recordCommit();
 }
