@@ -17,6 +17,7 @@ const SUITES: Readonly<Record<string, string>> = {
   database: "openDatabase beside SQLite",
   connect: "connect beside other JavaScript clients and Valkey, on Bun and Deno",
   queue: "db.queue beside BullMQ on Valkey",
+  streams: "streams over HTTP beside Electric's Rust server",
   erasure: "one small stream erased from 10 GiB",
   runtimes: "the installed package on Node.js and Deno, beside Bun",
   registry: "the schema registry beside Karapace",

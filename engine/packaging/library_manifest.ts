@@ -9,7 +9,9 @@ const OPTIONAL = /^@(aws-sdk|smithy)\//;
 
 export function libraryManifest(): Record<string, unknown> {
   const { version, description, license, type, main, types, typesVersions, exports, engines } = manifest;
-  const used = Object.entries(manifest.dependencies).filter(([name]) => ![...COMMAND_ONLY, BUNDLED_PACKAGE].includes(name));
+  const used = Object.entries(manifest.dependencies).filter(
+    ([name]) => ![...COMMAND_ONLY, BUNDLED_PACKAGE].includes(name),
+  );
   const peers = used.filter(([name]) => OPTIONAL.test(name));
   return {
     name: `${manifest.name}-lib`,

@@ -67,7 +67,13 @@ export async function bundleForNodejs({ entry, outFile, plugins = [] }: BundleOp
       "process.nextTick": "runtimeNextTick",
       ...Object.fromEntries(LATE_GLOBALS.map((name) => [name, `hostGlobal.${name}`])),
     },
-    plugins: [...plugins, WITH_BUNDLED_PACKAGE, builtWebUi(await buildScript()), TWINS, relativePaths(dirname(outFile))],
+    plugins: [
+      ...plugins,
+      WITH_BUNDLED_PACKAGE,
+      builtWebUi(await buildScript()),
+      TWINS,
+      relativePaths(dirname(outFile)),
+    ],
   });
   const temporary = `${outFile}.${process.pid}`;
   await Bun.write(temporary, withoutSpaces(await outputs[0]!.text()));

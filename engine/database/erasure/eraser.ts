@@ -41,7 +41,7 @@ export interface EraserHost {
   openReplica(topic: TopicImage, partition: Partition): Soon<OwnedPartition>;
 }
 
-/** Looks after this node's replicas of the topics that have an erasure ID: it expires their streams, and purges them. */
+/** Expires the streams of this node's replicas, and purges them, if their topic has an erasure ID. */
 export class Eraser {
   readonly #host: EraserHost;
   readonly #logger: Logger;

@@ -5,7 +5,7 @@ import { KafkaError } from "../../core/model/errors.ts";
 import { plainBatch, sizeOfRecord } from "../../core/model/records.ts";
 import type { RecordInput } from "../../core/model/records.ts";
 import { scans } from "../../io/scans.ts";
-import { EXPIRY, companionRecord, expiryOf, streamOf } from "../../storage/erasure/companions.ts";
+import { EXPIRY, RENEWAL_SHARE, companionRecord, expiryOf, streamOf } from "../../storage/erasure/companions.ts";
 import { erasureRecord } from "../../storage/erasure/erasure_record.ts";
 import { SearchKey, bytesOf } from "../keys/index_part.ts";
 import type { LatestOfKey } from "../keys/index_part.ts";
@@ -104,7 +104,7 @@ async function planStep(
   if (last === null || last.offset < offset) return { input: erasure, conditions };
   // The writer chooses the timestamp. All that is certain is that it wrote between the expiry and now.
   const [sinceMs, clockMs] = [at - after, store.environment.expiry.scheduleMs()];
-  const isPlausible = last.timestamp >= sinceMs - CLOCK_SLACK_MS && last.timestamp <= clockMs;
+  const isPlausible = last.timestamp >= sinceMs - RENEWAL_SHARE * after - CLOCK_SLACK_MS && last.timestamp <= clockMs;
   const renewedMs = Math.max(sinceMs, isPlausible ? last.timestamp : clockMs) + after;
   const input = renewedMs <= nowMs ? erasure : companionRecord(key.bytes, EXPIRY, { ...expiry, at: renewedMs });
   return { input, conditions };
@@ -118,7 +118,7 @@ function isWrittenElsewhere(
   partitions: number | undefined,
 ): boolean {
   const count = image.topicById(partition.topicId)?.partitions.length ?? 0;
-  return count !== partitions && partitionOfKey(key.bytes, count) !== partition.index;
+  return count !== (partitions ?? count) && partitionOfKey(key.bytes, count) !== partition.index;
 }
 
 /** Takes the steps of one batch off the list. Like any conditional write, it verifies and appends without a wait. */

@@ -3,7 +3,7 @@ import type { SearchKey } from "../../database/keys/index_part.ts";
 import type { Watch } from "../../database/keys/pending_keys.ts";
 import type { RecordAddress } from "../../database/records.ts";
 import { utf8Of } from "../../io/text_bytes.ts";
-import { EXPIRY, STATE } from "../../storage/erasure/companions.ts";
+import { EXPIRY, RENEWAL_SHARE, STATE } from "../../storage/erasure/companions.ts";
 import type { Condition, PlacedRecord, StreamChange, Target } from "../database/backend.ts";
 import { companionSearch } from "../database/streams/key_stream.ts";
 import type { Companion, KeyStream } from "../database/streams/key_stream.ts";
@@ -158,7 +158,7 @@ export class StoredStream {
   /** Starts the TTL again. Unlike a new expiry, that needs no right to delete. */
   async renew(): Promise<void> {
     const { value } = this.#found.expiry!;
-    const at = (await this.target.leaderTimeMs()) + (value["after"] as number);
+    const at = (await this.target.leaderTimeMs()) + Math.ceil((1 + RENEWAL_SHARE) * (value["after"] as number));
     await this.#write([this.#companions.planCompanion(EXPIRY, { ...value, at })], [this.#expiryCondition], null);
   }
 

@@ -12,8 +12,6 @@ import { pathOf } from "./stored_stream.ts";
 import type { StoredStream } from "./stored_stream.ts";
 
 const REMEMBERED_MAX = 8_192;
-/** A read renews a TTL once this share of it has passed, so that reads seldom cost a write. */
-const RENEWAL_SHARE = 0.05;
 const REFUSED_MS = 60_000;
 
 /** The streams of one database handle. A stream that is not in use takes no memory, apart from a bounded cache. */
@@ -88,7 +86,7 @@ export class Streams {
   noteRead(stream: StoredStream): void {
     const { expiry, path } = stream;
     if (expiry === null || !("afterMs" in expiry) || this.#renewing.has(path)) return;
-    if (stream.expiresAtMs - this.clock.wallMs() > (1 - RENEWAL_SHARE) * expiry.afterMs) return;
+    if (stream.expiresAtMs - this.clock.wallMs() >= expiry.afterMs) return;
     this.#renewing.add(path);
     const done = (): void => void this.#renewing.delete(path);
     stream.renew().then(done, (error: unknown) => this.clock.after(refusalOf(error) ? REFUSED_MS : 0, done));

@@ -68,7 +68,7 @@ export async function withSmallerBefore(
   return group;
 }
 
-/** Replaces adjacent segments with one. Null if they have nothing erased. Rejects with CleaningAborted or KafkaError. */
+/** Replaces adjacent segments with one. Null if nothing is erased. Rejects with CleaningAborted or KafkaError. */
 export async function purgeSegments(task: PurgeTask, group: readonly SealedSegment[]): Promise<PurgedSegments | null> {
   const { log } = task;
   await log.compaction.resumeSwap();

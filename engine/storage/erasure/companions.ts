@@ -17,6 +17,9 @@ export const STATE = "stream";
 /** Its latest record is an Expiry. */
 export const EXPIRY = "expiry";
 
+/** A read over HTTP moves an expiry on by this share of `after` too, so that the next reads need no write. */
+export const RENEWAL_SHARE = 0.05;
+
 export interface Expiry {
   /** See ErasureNote. */
   readonly id: string;
@@ -24,7 +27,7 @@ export interface Expiry {
   readonly at?: number;
   /** If it is set, each write moves `at` to so many milliseconds after itself. */
   readonly after?: number;
-  /** With `after`: how many the topic had. */
+  /** With `after`, unless the caller has named the partition: how many the topic had. */
   readonly partitions?: number;
 }
 
@@ -61,7 +64,7 @@ export function expiryOf(value: Uint8Array | string | null): (Expiry & { readonl
   const { after, at, id, partitions } = objectOf(value);
   if (typeof id !== "string" || !isCount(at)) return null;
   if (after === undefined) return { id, at };
-  return isCount(after) && isCount(partitions) ? { id, at, after, partitions } : null;
+  return isCount(after) ? { id, at, after, ...(isCount(partitions) && { partitions }) } : null;
 }
 
 export function isCount(value: unknown): value is number {

@@ -9,6 +9,7 @@ const PAGES = {
   "docs/develop/embedding.md": [
     { name: "append, get and read", said: /^paid\n0 placed\n1 paid\n$/ },
     { name: "a reader that resumes", said: /^send invoice\nstop\n$/ },
+    { name: "an erasure", said: /^null\ngone\n$/ },
     { name: "a broker beside", said: /^127\.0\.0\.1:\d+ serves jobs and orders\n$/ },
   ],
   "docs/develop/from-directory-to-cluster.md": [{ name: "a sale", said: /^99 left\n$/ }],

@@ -28,7 +28,8 @@ async function planChange(change: StreamChange): Promise<PlacedRecord[]> {
     const id = await topic.erasureId(each);
     if (action.kind === "expire") {
       const { after, at } = action;
-      const time = after === undefined ? { at } : { at: nowMs + after, after, partitions: topic.all.length };
+      const partitions = change.isPinned ? undefined : topic.all.length;
+      const time = after === undefined ? { at } : { at: nowMs + after, after, partitions };
       return companionRecord(key.bytes, EXPIRY, { id, ...time });
     }
     const scope = action.before === undefined ? {} : { before: action.before };

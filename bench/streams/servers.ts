@@ -1,0 +1,42 @@
+/** The servers of suites/streams.ts. Both fsync before they acknowledge. */
+import { join } from "node:path";
+import { keepInCache } from "../../test/support/programs/obtained.ts";
+import { startPeer } from "../../test/support/programs/peer.ts";
+import { freePort, mustFetch } from "../../test/support/programs/process.ts";
+import { bundledEntry, startMillrace } from "../load/targets.ts";
+
+export const RUST_VERSION = "0.1.5";
+const START_MS_MAX = 600_000;
+
+export interface StreamServer extends AsyncDisposable {
+  readonly port: number;
+  readonly pid: number;
+}
+
+/** Of a stream's URL on both. */
+export const PATH = "/streams/bench";
+
+let entry: string | undefined;
+
+/** Builds what a start must not wait for. Resolves to the Rust server's executable. */
+export async function prepareServers(): Promise<string> {
+  entry ??= bundledEntry();
+  const folder = await keepInCache(`durable-streams-rust-${RUST_VERSION}`, async (root) => {
+    const install = ["cargo", "install", "durable-streams", "--version", RUST_VERSION, "--locked", "--root", root];
+    await mustFetch(install, { timeoutMs: 1_200_000 });
+  });
+  return join(folder, "bin/durable-streams-server");
+}
+
+export async function startServer(side: "millrace" | "rust", dir: string): Promise<StreamServer> {
+  const [executable, port] = [await prepareServers(), freePort()];
+  if (side === "millrace") {
+    const settings = { flush: "commit", dirRoot: null, properties: {}, environment: {}, bunArguments: [] } as const;
+    const { pid, stop } = await startMillrace({ ...settings, dir, entry: entry!, flags: ["--http-port", `${port}`] });
+    return { port, pid, [Symbol.asyncDispose]: stop };
+  }
+  const program = await startPeer("the Rust server", [executable, "--port", `${port}`, "--data-dir", dir], {
+    untilReady: (started) => started.waitFor(/listening/, START_MS_MAX),
+  });
+  return { port, pid: program.pid, [Symbol.asyncDispose]: async () => void (await program.stop(START_MS_MAX)) };
+}
