@@ -1,4 +1,5 @@
 import { latin1Of } from "../../io/text_bytes.ts";
+import { COMPANION_MARK } from "../../storage/erasure/companions.ts";
 import { hashKey } from "./key_hash.ts";
 import type { RecordLocation } from "./record_location.ts";
 
@@ -34,6 +35,14 @@ export class SearchKey {
 
 /** Selects the keys that begin with a text. */
 export class KeyPrefix extends SearchKey {}
+
+/** The key of a companion, which is looked up far more often than it is written. */
+export class CompanionKey extends SearchKey {}
+
+export function searchKeyOf(bytes: Uint8Array): SearchKey {
+  const key = new SearchKey(bytes);
+  return key.binary.includes(COMPANION_MARK) ? new CompanionKey(bytes) : key;
+}
 
 /** At most `count` records of a key in [from, to). */
 export interface HistoryQuery {

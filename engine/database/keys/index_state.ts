@@ -6,16 +6,12 @@ import type { StoredRecord } from "../../core/model/records.ts";
 import { scans } from "../../io/scans.ts";
 import { latin1Of } from "../../io/text_bytes.ts";
 import { COMPANION_MARK, EXPIRY, companionKey, expiryOf, streamOf } from "../../storage/erasure/companions.ts";
-import {
-  PARTIAL_ERASURE_KEY,
-  isErasureRecord,
-  isInternalRecord,
-  noteOf,
-} from "../../storage/erasure/erasure_record.ts";
+import { PARTIAL_ERASURE_KEY, isErasureRecord, noteOf } from "../../storage/erasure/erasure_record.ts";
 import type { FileRange } from "../../storage/segment/read_plan.ts";
 import type { BatchRun } from "../../storage/read/log_cursor.ts";
 import { ErasureLedger } from "./erasure_ledger.ts";
 import type { BatchMark, Checkpoint } from "./index_files.ts";
+import { CompanionKey } from "./index_part.ts";
 import type { BinaryKey, HistoryQuery, IndexPart, KeyRange, SearchKey } from "./index_part.ts";
 import { KeyCursor } from "./key_cursor.ts";
 import { keyPage } from "./key_pages.ts";
@@ -35,6 +31,7 @@ const MEMTABLE_KEY_BYTES = 1 << 20;
 const UNSAVED_LOG_BYTES = 16 << 20;
 /** At a close, a smaller backlog is already worth a run. */
 const CLOSING_SHARE = 0.05;
+const COMPANIONS_MAX = 16_384;
 
 export interface HistoryPage {
   readonly locations: readonly RecordLocation[];
@@ -48,6 +45,9 @@ export class IndexState {
   readonly ledger: ErasureLedger;
   endOffset: number;
   readonly #vacant = new VacantRanges();
+  /** Found since the runs last changed, as a purge makes them. */
+  readonly #companions = new Map<BinaryKey, RecordLocation | null>();
+  #companionsOf: unknown = null;
   #memtable = new Memtable();
   #lastBatch: BatchMark | null;
   #unsavedBytes = 0;
@@ -62,10 +62,25 @@ export class IndexState {
   }
 
   latest(key: SearchKey): RecordLocation | null {
+    const found = key instanceof CompanionKey ? this.#latestCompanion(key) : this.#latestStored(key);
+    return found === null || found.offset < this.erasedEndOf(key.binary) ? null : found;
+  }
+
+  #latestStored(key: SearchKey): RecordLocation | null {
     const { runs } = this.runs;
     let found = this.#memtable.latest(key);
     for (let at = runs.length - 1; found === null && at >= 0; at--) found = runs[at]!.latest(key);
-    return found === null || found.offset < this.erasedEndOf(key.binary) ? null : found;
+    return found;
+  }
+
+  /** Each append over HTTP has a condition on a companion, which lies in an old run. */
+  #latestCompanion(key: CompanionKey): RecordLocation | null {
+    const known = this.#companions;
+    if (known.size === COMPANIONS_MAX || this.#companionsOf !== this.runs.runs) known.clear();
+    this.#companionsOf = this.runs.runs;
+    let found = known.get(key.binary);
+    if (found === undefined) known.set(key.binary, (found = this.#latestStored(key)));
+    return found;
   }
 
   erasedEndOf(key: BinaryKey): number {
@@ -164,27 +179,27 @@ export class IndexState {
   #addBatch(bytes: Uint8Array, span: BatchSpan, position: number, codecs: Codecs): void {
     const { crc32c } = scans();
     const cursor = new KeyCursor(bytes, span, codecs);
-    const { region } = cursor;
+    const { record, region } = cursor;
     const hasHint = position >= 0 && !cursor.isCompressed;
-    const text = Buffer.from(region.buffer, region.byteOffset, region.length);
     this.#isInsideBatch = true;
-    for (let record = cursor.next(); record !== null; record = cursor.next()) {
-      const { offset, timestamp } = record;
+    while (cursor.next()) {
+      const { offset, timestamp } = cursor;
       if (offset < this.endOffset) continue;
-      const { recordEnd, recordStart } = cursor;
-      const key = text.toString("latin1", cursor.keyStart, cursor.keyEnd);
+      const { end, hasKey, hasValue, start } = record;
+      const key = hasKey ? latin1Of(region, record.keyStart, record.keyEnd) : PARTIAL_ERASURE_KEY;
       this.endOffset = offset + 1;
-      if (isInternalRecord(record)) this.#addInternal(cursor.whole(record), key);
+      if (cursor.isInternal) this.#addInternal(cursor.whole(), key);
       // Anybody can write a record with the key of one of the index's own entries.
-      if (record.key === null || key === PARTIAL_ERASURE_KEY || key.startsWith(OWN_KEYS)) continue;
-      if (record.value !== null) this.#vacant.occupy(key);
+      if (key === PARTIAL_ERASURE_KEY || key.startsWith(OWN_KEYS)) continue;
+      if (hasValue) this.#vacant.occupy(key);
+      if (this.#companions.size > 0) this.#companions.delete(key);
       this.#memtable.add(key, {
         offset,
         timestamp,
-        position: hasHint ? position + batch.RECORDS_AT + recordStart : 0,
-        length: hasHint ? recordEnd - recordStart : 0,
-        checksum: hasHint ? crc32c(region, recordStart, recordEnd) : 0,
-        isTombstone: record.value === null,
+        position: hasHint ? position + batch.RECORDS_AT + start : 0,
+        length: hasHint ? end - start : 0,
+        checksum: hasHint ? crc32c(region, start, end) : 0,
+        isTombstone: !hasValue,
       });
     }
     this.#passed(bytes, span);
@@ -208,12 +223,14 @@ export class IndexState {
     if (batch.nextOffsetOf(bytes, span.start) <= this.endOffset) return;
     const cursor = new KeyCursor(bytes, span, codecs);
     this.#isInsideBatch = true;
-    for (let record = cursor.next(); record !== null; record = cursor.next()) {
-      const note = isErasureRecord(record) ? noteOf(cursor.whole(record), record.offset) : null;
-      const key = note !== null && "key" in note ? note.key : latin1Of(cursor.region, cursor.keyStart, cursor.keyEnd);
-      if (record.offset < this.endOffset || record.key === null || key.startsWith(OWN_KEYS)) continue;
-      this.#memtable.add(companionKey(key, ABORTED), withoutHint(record));
-      this.endOffset = record.offset + 1;
+    for (const { record, region } = cursor; cursor.next();) {
+      if (cursor.offset < this.endOffset || !record.hasKey) continue;
+      const note = record.isErasure ? noteOf(cursor.whole(), cursor.offset) : null;
+      const key = note !== null && "key" in note ? note.key : latin1Of(region, record.keyStart, record.keyEnd);
+      if (key.startsWith(OWN_KEYS)) continue;
+      this.#companions.clear();
+      this.#memtable.add(companionKey(key, ABORTED), withoutHint(cursor));
+      this.endOffset = cursor.offset + 1;
     }
     this.#passed(bytes, span);
   }
@@ -245,7 +262,7 @@ export class IndexState {
   }
 }
 
-function withoutHint({ offset, timestamp }: StoredRecord): RecordLocation {
+function withoutHint({ offset, timestamp }: Pick<RecordLocation, "offset" | "timestamp">): RecordLocation {
   return { offset, timestamp, position: 0, length: 0, checksum: 0, isTombstone: false };
 }
 

@@ -2,59 +2,60 @@ import { UNPACKED_BYTES_MAX, packedRecordsOf } from "../../core/model/batch_run.
 import type { BatchSpan } from "../../core/model/batch_run.ts";
 import { Codec } from "../../core/model/compression.ts";
 import type { Codecs } from "../../core/model/compression.ts";
-import { RecordCursor } from "../../core/model/records.ts";
+import * as batch from "../../core/model/record_batch.ts";
+import { RecordsError } from "../../core/model/records.ts";
 import type { StoredRecord } from "../../core/model/records.ts";
-import { isErasureRecord } from "../../storage/erasure/erasure_record.ts";
+import { RecordWalk } from "../../storage/cleaner/clean_record.ts";
+import { COMPANION_HEADER } from "../../storage/erasure/companions.ts";
 import { recordOf } from "./single_record.ts";
 
 const NO_BYTES = new Uint8Array(0);
 
-/** Visits the keyed records of a batch without allocating their fields. Throws CompressionError and RecordsError. */
+/**
+ * Visits the keyed records of a batch, and its purged erasures, without allocating anything for them. Throws
+ * CompressionError and RecordsError.
+ */
 export class KeyCursor {
+  /** Where the current record's parts are. A purged erasure has no key. */
+  readonly record = new RecordWalk();
   /** The batch's records, decompressed. All positions refer to it. */
   readonly region: Uint8Array;
   readonly isCompressed: boolean;
-  keyStart = 0;
-  keyEnd = 0;
-  recordStart = 0;
-  readonly #records: RecordCursor | null;
+  readonly #baseOffset: number;
+  readonly #baseTimestamp: number;
+  readonly #hasLogAppendTime: boolean;
 
   constructor(bytes: Uint8Array, span: BatchSpan, codecs: Codecs) {
-    const packed = packedRecordsOf(bytes, span);
+    const [packed, { start }] = [packedRecordsOf(bytes, span), span];
     this.isCompressed = packed !== null && packed.codec !== Codec.none;
     this.region = packed === null ? NO_BYTES : codecs.decompressNow(packed.codec, packed.bytes, UNPACKED_BYTES_MAX);
-    this.#records = packed === null ? null : new RecordCursor(bytes, span.start, this.region, this.#noteField);
+    this.#baseOffset = batch.baseOffsetOf(bytes, start);
+    this.#hasLogAppendTime = (batch.attributesOf(bytes, start) & batch.TIMESTAMP_TYPE_BIT) !== 0;
+    this.#baseTimestamp = (this.#hasLogAppendTime ? batch.maxTimestampOf : batch.baseTimestampOf)(bytes, start);
+    this.record.begin(this.region, packed === null ? 0 : batch.recordsCountOf(bytes, start));
   }
 
-  get recordEnd(): number {
-    return this.#records!.position;
+  get offset(): number {
+    return this.#baseOffset + this.record.offsetDelta;
   }
 
-  /** The record's fields tell only whether they are null. A purged erasure is the only one without a key. */
-  next(): StoredRecord | null {
-    const records = this.#records;
-    if (records === null) return null;
-    for (;;) {
-      this.keyStart = -1;
-      this.recordStart = records.position;
-      const record = records.next();
-      if (record?.key !== null) return record;
-      this.keyStart = this.keyEnd = 0;
-      if (isErasureRecord(record)) return record;
-    }
+  get timestamp(): number {
+    return this.#baseTimestamp + (this.#hasLogAppendTime ? 0 : this.record.timestampDelta);
+  }
+
+  get isInternal(): boolean {
+    return this.record.isErasure || this.record.hasFirstHeader(COMPANION_HEADER);
+  }
+
+  next(): boolean {
+    const { record } = this;
+    while (record.next()) if (record.hasKey || record.isErasure) return true;
+    if (record.isDamaged) throw new RecordsError("a record of the batch is malformed");
+    return false;
   }
 
   /** The current record with its fields. */
-  whole(record: StoredRecord): StoredRecord {
-    return recordOf(this.region.subarray(this.recordStart, this.recordEnd), record);
+  whole(): StoredRecord {
+    return recordOf(this.region.subarray(this.record.start, this.record.end), this);
   }
-
-  /** The key is a record's first field. */
-  readonly #noteField = (_: Uint8Array, start: number, end: number): Uint8Array => {
-    if (this.keyStart < 0) {
-      this.keyStart = start;
-      this.keyEnd = end;
-    }
-    return NO_BYTES;
-  };
 }

@@ -12,7 +12,7 @@ import { RecordsError } from "../../core/model/records.ts";
 import type { StoredRecord } from "../../core/model/records.ts";
 import type { Cancel } from "../../io/clock.ts";
 import { COMPANION_MARK } from "../../storage/erasure/companions.ts";
-import { isErasureRecord, noteOf } from "../../storage/erasure/erasure_record.ts";
+import { noteOf } from "../../storage/erasure/erasure_record.ts";
 import { joined, totalBytes } from "../../storage/segment/pieces.ts";
 import { KeyPrefix, bytesOf } from "./index_part.ts";
 import type { BinaryKey, SearchKey } from "./index_part.ts";
@@ -74,9 +74,11 @@ export class PendingKeys {
     const ends = this.#endsFor(bytes);
     try {
       const cursor = new KeyCursor(bytes, { start: 0, end: bytes.length }, this.#codecs);
-      for (let record = cursor.next(); record !== null; record = cursor.next()) {
-        if (isErasureRecord(record)) this.#addErasure(cursor.whole(record), ends, base, end);
-        const { keyEnd, keyStart, region } = cursor;
+      const { record, region } = cursor;
+      while (cursor.next()) {
+        if (record.isErasure) this.#addErasure(cursor.whole(), ends, base, end);
+        if (!record.hasKey) continue;
+        const { keyEnd, keyStart } = record;
         const hash = hashKey(region, keyStart, keyEnd) >> 1;
         ends.set(hash, end);
         this.#ofKeys.get(hash)?.forEach(notify);

@@ -113,9 +113,7 @@ export class RecordFetcher {
     for await (const { bytes } of this.#reader.batches({ from, maxBytes: 1, onOutOfRange: "earliest" }, false)) {
       const cursor = new KeyCursor(bytes, { start: 0, end: bytes.length }, this.#codecs);
       const places: number[] = [];
-      for (let record = cursor.next(); record !== null; record = cursor.next()) {
-        places.push(record.offset, cursor.recordStart, cursor.recordEnd);
-      }
+      while (cursor.next()) places.push(cursor.offset, cursor.record.start, cursor.record.end);
       return { segments, region: cursor.region, places };
     }
     return null;

@@ -83,8 +83,10 @@ export class Queries {
 
   async #history(target: OwnedPartition, query: Query, key: SearchKey): Promise<Result> {
     const records: FoundRecord[] = [];
-    for await (const record of readKey(target, { ...query, key, wantsText: false })) {
-      if (records.push(this.#found(record, null)) === query.count || this.isFull) return { records };
+    for await (const chunk of readKey(target, { ...query, key, wantsText: false })) {
+      for (const record of chunk) {
+        if (records.push(this.#found(record, null)) === query.count || this.isFull) return { records };
+      }
     }
     return { records, isComplete: true };
   }

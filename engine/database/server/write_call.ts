@@ -12,7 +12,7 @@ import { ADDS_SINCE_VERSION, verifyTransaction } from "../../server/kafka/handle
 import { READ_GROUP, READ_TOPIC, WRITE_ID, WRITE_TOPIC } from "../../server/security/needs.ts";
 import type { VerificationGuard } from "../../storage/segment/verification.ts";
 import { ConflictError } from "../conflict_error.ts";
-import { SearchKey } from "../keys/index_part.ts";
+import { searchKeyOf } from "../keys/index_part.ts";
 import { compress, needsCompression } from "../writes/batches.ts";
 import { EndOffsetCondition, LastOffsetCondition } from "../writes/conditions.ts";
 import type { Condition, PartitionCondition } from "../writes/conditions.ts";
@@ -96,7 +96,7 @@ export class WriteCall {
         this.#conditions.push(
           key === null
             ? new EndOffsetCondition(target, expected)
-            : new LastOffsetCondition(target, null, new SearchKey(key), last, asked.own),
+            : new LastOffsetCondition(target, null, searchKeyOf(key), last, asked.own),
         );
       }
     }

@@ -9,6 +9,7 @@ import { companionSearch } from "../database/streams/key_stream.ts";
 import type { Companion, KeyStream } from "../database/streams/key_stream.ts";
 import { planErase, planExpire } from "../database/streams/stream_changes.ts";
 import type { TopicPartitions } from "../database/topic_partitions.ts";
+import type { AppendGroups } from "./append_groups.ts";
 import { JSON_TYPE, mediaTypeOf } from "./messages.ts";
 import type { Expiry, StreamName } from "./request_parts.ts";
 
@@ -120,6 +121,7 @@ export class StoredStream {
     values: readonly Uint8Array[],
     closes: boolean,
     marks: ReadonlyMap<string, object> | null,
+    groups: AppendGroups,
   ): Promise<number | null> {
     const companions = this.#companions;
     this.#shared ??= { conditions: [companions.condition(STATE, this.#version)], headers: headersOf(this.contentType) };
@@ -138,7 +140,10 @@ export class StoredStream {
       records.push(companions.planCompanion(EXPIRY, { ...this.#found.expiry!.value, at: renewedMs }));
       conditions = [...conditions, this.#expiryCondition];
     }
-    const addresses = await this.#write(records, conditions, null);
+    const isPlain = records.length === values.length;
+    const addresses = await (isPlain
+      ? groups.write(this.target, records, conditions)
+      : this.#write(records, conditions, null));
     this.expiresAtMs = renewedMs;
     let at = values.length;
     if (writesState) [this.#version, this.#shared] = [addresses[at++]!.offset, null];

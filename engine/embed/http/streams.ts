@@ -5,6 +5,7 @@ import type { Clock } from "../../io/clock.ts";
 import type { Session } from "../database/session.ts";
 import { openPartitions } from "../database/topic_partitions.ts";
 import type { TopicPartitions } from "../database/topic_partitions.ts";
+import { AppendGroups } from "./append_groups.ts";
 import { loadStream } from "./load_stream.ts";
 import { HttpRefusal, refusalOf } from "./reply.ts";
 import type { StreamName } from "./request_parts.ts";
@@ -18,6 +19,7 @@ const REFUSED_MS = 60_000;
 export class Streams {
   readonly session: Session;
   readonly clock: Clock;
+  readonly groups: AppendGroups;
   readonly #mayCreateTopics: () => boolean;
   readonly #topics = new Map<string, TopicPartitions>();
   /** By path, oldest first. They may be out of date, which the condition of a write finds out. */
@@ -28,6 +30,7 @@ export class Streams {
   constructor(session: Session, mayCreateTopics: () => boolean = () => true) {
     this.session = session;
     this.clock = session.backend.machine.clock;
+    this.groups = new AppendGroups(session);
     this.#mayCreateTopics = mayCreateTopics;
   }
 

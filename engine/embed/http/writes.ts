@@ -125,7 +125,7 @@ async function appendTo(
   const values = messagesOf(body, stream.mediaType);
   if (body.length > 0 && values.length === 0) throw new HttpRefusal(400, "the array is empty: give a message");
   // Without a record of its own, a close has to ask where the others ended.
-  const tail = (await stream.append(values, closes, marks)) ?? (await streams.load(stream.name)).tail;
+  const tail = (await stream.append(values, closes, marks, streams.groups)) ?? (await streams.load(stream.name)).tail;
   const headers = endHeaders(stream, tail, closes);
   if (producer === null) return { status: 204, headers };
   return { status: values.length > 0 ? 200 : 204, headers: { ...headers, ...producerHeaders(producer) } };

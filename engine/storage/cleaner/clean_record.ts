@@ -1,5 +1,4 @@
 import { VarintCursor } from "../../core/base/varint.ts";
-import { latin1Of } from "../../io/text_bytes.ts";
 import { ERASURE_HEADER } from "../erasure/erasure_record.ts";
 
 /**
@@ -23,6 +22,7 @@ export class RecordWalk {
   isErasure = false;
   readonly #cursor = new VarintCursor(new Uint8Array(0), 0, 0);
   #left = 0;
+  #headersAt = 0;
 
   begin(unpacked: Uint8Array, count: number): void {
     const cursor = this.#cursor;
@@ -71,17 +71,20 @@ export class RecordWalk {
     const valueBytes = cursor.readVarint();
     this.hasValue = valueBytes >= 0;
     if (cursor.bad || cursor.at + Math.max(0, valueBytes) > this.end) return this.#fail();
-    this.isErasure = !this.hasValue && this.#hasErasureHeader();
+    this.#headersAt = cursor.at + Math.max(0, valueBytes);
+    // As `isErasureRecord` decides. Counts and lengths are stored doubled.
+    this.isErasure = !this.hasValue && cursor.bytes[cursor.at]! <= 4 && this.hasFirstHeader(ERASURE_HEADER);
     cursor.at = this.end;
     return true;
   }
 
-  /** As `isErasureRecord` decides. Counts and lengths are stored doubled. */
-  #hasErasureHeader(): boolean {
-    const { at, bytes } = this.#cursor;
-    const end = at + 2 + ERASURE_HEADER.length;
-    if (end > this.end || (bytes[at] !== 2 && bytes[at] !== 4)) return false;
-    return bytes[at + 1] === 2 * ERASURE_HEADER.length && latin1Of(bytes, at + 2, end) === ERASURE_HEADER;
+  /** For a short ASCII name, and a record with fewer than 64 headers. */
+  hasFirstHeader(name: string): boolean {
+    const { bytes } = this.#cursor;
+    const at = this.#headersAt;
+    if (bytes[at] === 0 || bytes[at + 1] !== 2 * name.length || at + 2 + name.length > this.end) return false;
+    for (let index = 0; index < name.length; index++) if (bytes[at + 2 + index] !== name.charCodeAt(index)) return false;
+    return true;
   }
 
   #fail(): boolean {

@@ -120,8 +120,8 @@ export class LocalTarget implements Target, ErasureSource {
 
   async *readKey({ from, skipsDeleted, to, wantsText }: Range, key: SearchKey, isReverse: boolean): Chunks {
     const erased = this.erased.current;
-    for await (const record of readKey(this.source, { key, from, to, isReverse, skipsDeleted, wantsText })) {
-      yield { partition: this.index, records: [record], erased };
+    for await (const records of readKey(this.source, { key, from, to, isReverse, skipsDeleted, wantsText })) {
+      yield { partition: this.index, records, erased };
     }
   }
 

@@ -1,4 +1,4 @@
-import { SearchKey, bytesOf } from "../../../database/keys/index_part.ts";
+import { CompanionKey, SearchKey, bytesOf } from "../../../database/keys/index_part.ts";
 import {
   EXPIRY,
   STATE,
@@ -19,7 +19,7 @@ export interface Companion {
 }
 
 export function companionSearch({ binary }: SearchKey, name: string): SearchKey {
-  return new SearchKey(bytesOf(companionKey(binary, name)));
+  return new CompanionKey(bytesOf(companionKey(binary, name)));
 }
 
 /** The companions of one key in one partition. See storage/erasure/companions.ts. */
