@@ -10,7 +10,7 @@ import type { Gap, TieredLog } from "./plans.ts";
 import type { PartitionId, RemoteSegment } from "./catalog/remote_segment.ts";
 import type { SegmentList } from "./catalog/segment_list.ts";
 import { sharedRun } from "./shared_run.ts";
-import type { PartitionNote } from "./ownership/store_notes.ts";
+import type { PartitionNote, PurgeMark } from "./ownership/store_notes.ts";
 import { surveyPartition } from "./objects/survey.ts";
 import type { Survey } from "./objects/survey.ts";
 import type { TierContext } from "./tier_context.ts";
@@ -43,6 +43,8 @@ export class RemoteHistory {
   readonly id: PartitionId;
   /** On the leader: offsets below the local start that the store lacks. */
   gaps: readonly Gap[] = [];
+  /** For the next note. Without it, the note keeps that of an earlier leader. */
+  purged: PurgeMark | undefined;
   readonly #context: TierContext;
   readonly #catalog: Catalog;
   readonly #partition: Partition;
@@ -178,6 +180,11 @@ export class RemoteHistory {
     }
   }
 
+  /** A copy differs from its local segment for as long as only one of them is purged. */
+  compareAgain(list: SegmentList): void {
+    for (const segment of list.finished) if (this.#verdicts.get(segment) === false) this.#verdicts.delete(segment);
+  }
+
   /** Forces the next `saveNote` to write. */
   doubtNote(): void {
     this.#note = null;
@@ -191,7 +198,8 @@ export class RemoteHistory {
     const isOvertaken = later.some(({ baseOffset }) => baseOffset < log.tiering.copiedUpTo);
     const dropped = [...replaced, ...(isOvertaken ? later : [])].map(({ id }) => id).filter((id) => unlisted.has(id));
     const firstOffset = (this.#firstOffset ??= log.logStartOffset);
-    const note = { firstOffset, logStartOffset: log.logStartOffset, dropped };
+    const purged = this.purged?.leaderEpoch === survey.leaderEpoch ? this.purged : survey.note?.purged;
+    const note = { firstOffset, logStartOffset: log.logStartOffset, dropped, ...(purged && { purged }) };
     if (isSameData(note, this.#note)) return;
     await this.#owner().refresh();
     await this.#context.notes.partition(this.id).write(note);

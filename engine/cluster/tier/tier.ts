@@ -138,7 +138,8 @@ export class Tier {
   remotePartOf(partition: Partition): RemotePart {
     this.#replicaJobs.delete(partition);
     this.#walked = null;
-    return new RemoteReader(this.#context, this.#downloads, () => this.#jobsOf(partition).replica);
+    const parts = { context: this.#context, catalog: this.#catalog, downloads: this.#downloads };
+    return new RemoteReader(parts, () => this.#jobsOf(partition).replica);
   }
 
   #jobsOf(partition: Partition): ReplicaJobs {
@@ -305,10 +306,21 @@ export class Tier {
     const isSame = walked?.image === image && walked.isOwner === isOwner;
     const walksAll = !isSame || nowMs + TICK_MS_MAX > walked.atMs + intervalMs / WALKS_PER_INTERVAL;
     if (walksAll) this.#walked = { atMs: nowMs, image, isOwner };
+    if (walked?.image !== image && this.#downloads.cache.usedBytes > 0) this.#evictDeparted(image);
     this.#busy = new Set();
     this.#isVisiting = true;
     await this.#context.turn().each(walksAll ? this.#replicas() : busy, (jobs) => this.#visit(jobs));
     this.#isVisiting = false;
+  }
+
+  /** No purge would reach the chunks of a partition that has left this node. */
+  #evictDeparted(image: MetadataImage): void {
+    const { nodeId } = this.#context.host;
+    const evicting = this.#downloads.cache.evict(
+      ({ partition: { index, topicId } }) =>
+        image.topicById(topicId)?.partitions[index]?.replicas.includes(nodeId) !== true,
+    );
+    void this.#context.track(evicting);
   }
 
   #visit(jobs: ReplicaJobs): void {

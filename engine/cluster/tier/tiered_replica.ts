@@ -10,6 +10,7 @@ import type { Partition } from "../../storage/partition/partition.ts";
 import { PendingRead } from "../../storage/segment/pending_read.ts";
 import type { Catalog } from "./catalog/catalog.ts";
 import { deleteSegments } from "./deletion/delete_segments.ts";
+import { UploadHold } from "./erasure/upload_hold.ts";
 import { bytesOf, dueOf, localPartOf, nextUpload, uncopiedOf } from "./local_segments.ts";
 import type { Uncopied } from "./local_segments.ts";
 import { gapsIn, isPassed, obsoleteSegments, remoteBytes, startAfterRetention } from "./plans.ts";
@@ -21,6 +22,7 @@ import { isComplete, listCopies, removeCopies } from "./objects/stored_segments.
 import type { StoredCopy } from "./objects/stored_segments.ts";
 import type { TierContext } from "./tier_context.ts";
 import type { TopicOwner } from "./ownership/topic_owner.ts";
+import type { Uploader } from "./transfer/store_copy.ts";
 import { uploadSegment } from "./transfer/upload.ts";
 import { onlyKafkaErrors } from "./tier_context.ts";
 
@@ -44,6 +46,7 @@ export class TieredReplica {
   readonly id: PartitionId;
   readonly partition: Partition;
   readonly history: RemoteHistory;
+  readonly hold: UploadHold;
   /** As of the leader's last pass. */
   remoteBytes = 0;
   /** When `copy` last checked the topic's owner and the copies. */
@@ -66,6 +69,7 @@ export class TieredReplica {
     this.#owner = owner;
     this.partition = partition;
     this.history = new RemoteHistory(context, catalog, partition, owner);
+    this.hold = new UploadHold(context, partition);
     this.id = this.history.id;
   }
 
@@ -115,6 +119,15 @@ export class TieredReplica {
     return this.#catalog.listOf(this.id).find(offset, this.view);
   }
 
+  /** Resolves once this leader may write to the store, and has surveyed it. */
+  async confirmLeader(): Promise<void> {
+    const isOwner = await this.#owner().poll(false);
+    if (!isOwner) throw new ObjectStoreError("this node only reads from the store");
+    await this.history.reconcile();
+    await this.#owner().confirm();
+    await this.history.saveNote();
+  }
+
   /** For readers: reads the catalog, and the store too if the catalog lacks some of the log. */
   async refresh(): Promise<SegmentList> {
     const list = await this.history.readCatalog();
@@ -136,7 +149,7 @@ export class TieredReplica {
     }
     if (!this.history.isTiered) return;
     if (!this.partition.isLed) this.#context.host.environment.expiry.hold.noteLog(this.log, false, "remote");
-    await this.#deleteLocal();
+    await this.deleteLocal();
   }
 
   /** Throws PendingRead before it has changed anything. */
@@ -174,7 +187,7 @@ export class TieredReplica {
       this.log.tiering.mayDeleteCopied = () => this.#mayDeleteCopied();
       await history.verifyCopies(this.#catalog.listOf(this.id));
       if (!isIdle) [this.checkedAtMs, this.#checkAskedAtMs] = [clock.monotonicMs(), null];
-      await this.#deleteLocal();
+      await this.deleteLocal();
       if (!leads()) return;
       await history.saveNote();
       if (this.#nextToCopy() === null) break;
@@ -183,7 +196,7 @@ export class TieredReplica {
       if (next === null || (copied > 0 && clock.monotonicMs() > untilMs)) break;
       if (next.nextOffset <= copied)
         throw new ObjectStoreError(`the copy of offset ${next.baseOffset} does not match the log's epochs`);
-      history.noteUploaded(await this.#upload(next, leads));
+      history.noteUploaded(await this.hold.track(this.#upload(next, leads)));
       copied = next.nextOffset;
     }
     if (leads()) this.remoteBytes = remoteBytes(history.survey!.list, this.view);
@@ -246,7 +259,7 @@ export class TieredReplica {
   /** Only below the last stable offset: no election and no open transaction changes what is there. */
   #nextToCopy(): Uncopied | null {
     const next = this.partition.isLed && isOffloaded(this.log.config) ? nextUpload(this.log) : null;
-    return next !== null && next.nextOffset <= this.partition.lastStableOffset ? next : null;
+    return next !== null && next.nextOffset <= this.partition.lastStableOffset && !this.hold.isOn ? next : null;
   }
 
   #upload(uncopied: Uncopied, leads: () => boolean): Promise<RemoteSegment> {
@@ -255,11 +268,18 @@ export class TieredReplica {
     const { log } = this;
     return uploadSegment(this.#context, this.#catalog, {
       ...uncopied,
-      partition: this.id,
+      ...this.uploader(() => leads() && log === this.log && log.sealedSegments.includes(uncopied.local)),
       log,
+    });
+  }
+
+  /** For an upload that may go on while `leads`. */
+  uploader(leads: () => boolean): Uploader {
+    return {
+      partition: this.id,
       requireLeading: () => {
         this.#context.requireRunning();
-        if (leads() && log === this.log && log.sealedSegments.includes(uncopied.local)) return;
+        if (leads()) return;
         throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "the partition changed while a segment was copied");
       },
       confirmStore: () => this.#owner().confirmStore(),
@@ -268,7 +288,7 @@ export class TieredReplica {
         // The next attempt writes the note first, so an outage leaves one failed copy in the catalog.
         this.history.doubtNote();
       },
-    });
+    };
   }
 
   #mayDeleteCopied(): boolean {
@@ -279,7 +299,7 @@ export class TieredReplica {
     return nowMs - this.#checkAskedAtMs >= CHECK_WAIT_INTERVALS * intervalMs;
   }
 
-  async #deleteLocal(): Promise<void> {
+  async deleteLocal(): Promise<void> {
     const { logger } = this.#context;
     for (let isMoreDue = true; isMoreDue && this.log.isOpen && !this.#context.isStopped;) {
       await this.#persistStart();

@@ -142,11 +142,15 @@ export class Eraser {
     // A repair may have brought erased records back, and an index that is built anew finds them.
     if (!progress.isQueued) void index!.followCompaction();
     void this.#expire(target);
+    const isTiered = partition.log.config.remoteStorageEnable;
+    if (isTiered && ledger.dueSinceMs === Infinity) partition.remote?.noteNothingToPurge(index!.endOffset);
     const nowMs = clock.monotonicMs();
     progress.pendingSinceMs = ledger.dueSinceMs === Infinity ? null : (progress.pendingSinceMs ?? nowMs);
     if (progress.pendingSinceMs === null || progress.isQueued || nowMs < progress.pausedUntilMs) return;
+    // A follower of a tiered log can only purge after its leader.
+    const delayMs = (isTiered && !partition.isLed ? 2 : 1) * PURGE_DELAY_MS;
     // The timestamp outlasts a restart, and the monotonic clock a wrong one.
-    if (Math.max(nowMs - progress.pendingSinceMs, clock.wallMs() - ledger.dueSinceMs) < PURGE_DELAY_MS) return;
+    if (Math.max(nowMs - progress.pendingSinceMs, clock.wallMs() - ledger.dueSinceMs) < delayMs) return;
     progress.isQueued = true;
     void this.#enqueue(target).then(() => (progress.isQueued = false));
   }

@@ -10,17 +10,23 @@ import { askIndex, storedPages } from "../keys/stored_pages.ts";
 import { Turn } from "../../io/async/turn.ts";
 
 /**
- * Where a log has something to purge: the base offset of each such local segment, and the offset of each such record
- * below them. Rejects with CorruptIndex and DiskFault.
+ * Where a log has something to purge: the offset range of each such local segment, and of each such record below
+ * them, as its end by its start. Rejects with CorruptIndex and DiskFault.
  */
-export async function findErased(state: IndexState, erasures: Erasures, log: Log, clock: Clock): Promise<Set<number>> {
-  const found = new Set<number>();
+export async function findErased(
+  state: IndexState,
+  erasures: Erasures,
+  log: Log,
+  clock: Clock,
+): Promise<Map<number, number>> {
+  const found = new Map<number, number>();
   /** Returns where to look next. */
   const note = (offset: number): number => {
     const segments = log.readableSegments;
     const after = partitionPoint(segments.length, (at) => segments[at]!.baseOffset <= offset);
-    if (offset >= log.logStartOffset) found.add(segments[after - 1]?.baseOffset ?? offset);
-    return after === 0 ? offset + 1 : (segments[after]?.baseOffset ?? Infinity);
+    const end = after === 0 ? offset + 1 : (segments[after]?.baseOffset ?? Infinity);
+    if (offset >= log.logStartOffset) found.set(segments[after - 1]?.baseOffset ?? offset, end);
+    return end;
   };
   const turn = new Turn(clock);
   for (const range of rangesOf(erasures)) {

@@ -17,6 +17,7 @@ import { deletedBytesOf } from "../../storage/cleaner/trim_front.ts";
 import { Erasures } from "../../storage/erasure/erasures.ts";
 import { DeletedKeys } from "../../storage/log/deleted_keys.ts";
 import type { Log } from "../../storage/log/log.ts";
+import type { RemotePart, RemotePurge } from "../../storage/partition/remote_part.ts";
 import type { SealedSegment } from "../../storage/segment/sealed_segment.ts";
 import type { IndexState } from "../keys/index_state.ts";
 import type { KeyIndex } from "../keys/key_index.ts";
@@ -78,6 +79,8 @@ class Purge {
   readonly #moves = new RecordMoves();
   /** Their index entries have to change. */
   readonly #done: OffsetRange[] = [];
+  /** The next attempt has to find the erased records again. */
+  #keepsEntries = false;
   #swapCount = 0;
 
   constructor(context: PurgeContext, target: OwnedPartition) {
@@ -119,11 +122,12 @@ class Purge {
   /** Deleted records may still be in a segment, where the index does not know them. */
   async #dropDeleted(erasures: Erasures): Promise<void> {
     const [log, { reclaimer, store }] = [this.#log, this.#context];
-    await reclaimer.reclaimNow(this.#target.partition);
+    const reclaim = () => this.#remote?.deleteLocal() ?? reclaimer.reclaimNow(this.#target.partition);
+    await reclaim();
     this.#requireOpen();
-    if (deletedBytesOf(log, store.environment.scanner) > 0 && !log.config.remoteStorageEnable) {
+    if (deletedBytesOf(log, store.environment.scanner) > 0) {
       if (log.sealedSegments.length === 0) await log.roll();
-      await reclaimer.reclaimNow(this.#target.partition);
+      await reclaim();
       await this.#whenFree(() => store.trimFront(log));
     }
     await DeletedKeys.of(log, store.environment).forget(erasures);
@@ -131,17 +135,29 @@ class Purge {
 
   async #purge(index: KeyIndex, state: IndexState): Promise<void> {
     const [log, { store }] = [this.#log, this.#context];
-    const [erasures, end] = [new Erasures(state.ledger.pending.notes), state.endOffset];
+    using remote = (await this.#remote?.beginPurge()) ?? null;
+    const [pending, indexedTo] = [new Erasures(state.ledger.pending.notes), state.endOffset];
+    const end = remote === null ? indexedTo : Math.min(indexedTo, await remote.firstKept(pending));
+    const erasures = end === indexedTo ? pending : new Erasures(pending.notes.filter(({ offset }) => offset < end));
+    if (erasures.isEmpty && !pending.isEmpty) {
+      return void this.left.add(`the leader of ${this.#target.name} has to purge the tiered segments first`);
+    }
     const found = await findErased(state, erasures, log, store.clock);
     // The index does not know the records below the log start.
     if ((await this.#hasErasedFront(erasures)) || log.logStartOffset > this.#startOffset) {
-      for (const { baseOffset } of log.readableSegments) if (baseOffset < log.logStartOffset) found.add(baseOffset);
+      for (const { baseOffset } of log.readableSegments) {
+        if (baseOffset < log.logStartOffset) found.getOrInsert(baseOffset, log.logStartOffset);
+      }
     }
     this.#requireOpen();
     if (found.has(log.activeBaseOffset)) await log.roll();
     this.#done.push([0, log.logStartOffset]);
-    await this.#purgeRemote(erasures, found);
+    if (remote !== null) await this.#purgeRemote(remote, erasures, found);
+    const reasonCount = this.left.size;
     await this.#purgeLocal(index, state, erasures, found);
+    if (remote !== null && this.left.size === reasonCount) {
+      await this.attempt(() => remote.finish(reasonCount === 0 ? end : null));
+    }
     await this.attempt(async () => {
       this.#requireOpen();
       await log.retention.removeDeletedFiles();
@@ -164,17 +180,31 @@ class Purge {
     return false;
   }
 
-  async #purgeRemote(_erasures: Erasures, _found: ReadonlySet<number>): Promise<void> {
-    if (this.#log.config.remoteStorageEnable) this.left.add("its tiered segments are not rewritten");
+  /** Null unless the log is tiered. */
+  get #remote(): RemotePart | null {
+    const { name, partition } = this.#target;
+    if (!this.#log.config.remoteStorageEnable) return null;
+    if (partition.remote !== null) return partition.remote;
+    throw new KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, `${name} is tiered, and was opened without its store`);
   }
 
-  async #purgeLocal(index: KeyIndex, state: IndexState, erasures: Erasures, found: Set<number>): Promise<void> {
+  /** Only the index knows which copies are affected, and it could not be rebuilt from segments that are purged. */
+  async #purgeRemote(remote: RemotePurge, erasures: Erasures, found: Map<number, number>): Promise<void> {
+    this.#keepsEntries = !(await this.attempt(() => remote.purgeCopies(erasures, found)));
+    this.rewrittenBytes += remote.rewrittenBytes;
+    if (!this.#keepsEntries) return void this.#done.push([0, this.#log.localStartOffset]);
+    for (const [from, to] of found) if (to <= remote.copiedUpTo) found.delete(from);
+  }
+
+  async #purgeLocal(index: KeyIndex, state: IndexState, erasures: Erasures, found: Map<number, number>): Promise<void> {
     const [log, { store }] = [this.#log, this.#context];
     const segments = log.sealedSegments.filter(({ baseOffset }) => found.has(baseOffset));
     await untilStable(this.#context, this.#target, segments.at(-1)?.nextOffset ?? 0);
     await index.catchUp();
     state.flushEarly();
-    const task = { log, environment: store.environment, erasures, joinsEmptyBatches: store.peers === null };
+    // A segment's batches have to match those of its copy.
+    const joinsEmptyBatches = store.peers === null && !log.config.remoteStorageEnable;
+    const task = { log, environment: store.environment, erasures, joinsEmptyBatches };
     let from = 0;
     for (const segment of segments) {
       if (segment.nextOffset > state.endOffset) return void this.left.add(heldBack(this.#target));
@@ -195,14 +225,15 @@ class Purge {
 
   /** Compaction and repairs replace segments, and the records may be in the new ones. */
   #requireDeleted({ nextOffset }: SealedSegment): void {
-    if (nextOffset <= this.#log.logStartOffset) return;
+    if (nextOffset <= Math.max(this.#log.logStartOffset, this.#log.localStartOffset)) return;
     this.left.add(`${this.#target.name} was compacted or repaired during the purge: try again`);
   }
 
   /** Erasures below `purgedBelow` are forgotten. */
   async #purgeIndex(state: IndexState, erasures: Erasures, purgedBelow: number): Promise<void> {
     const done = this.#done;
-    const isDone = (offset: number): boolean => purgedBelow > 0 || done.some(([a, b]) => a <= offset && offset < b);
+    const isDone = (offset: number): boolean =>
+      purgedBelow > 0 || (!this.#keepsEntries && done.some(([a, b]) => a <= offset && offset < b));
     const change: EntryChange = (key, location) => {
       const { length, offset, position } = location;
       if (isErasureEntry(key) ? offset < purgedBelow : offset < erasedEndOf(erasures, key) && isDone(offset))

@@ -31,7 +31,9 @@ const UPGRADED_BYTES_MAX = 32 * 1024;
 /** What is thrown for a batch that must be `split` before its records can be looked at. */
 export class BatchTooLarge extends Error {}
 
-export interface CleanReaderOptions {
+export type StoredBatches = Pick<SealedSegment, "baseOffset" | "file" | "nextOffset" | "readableBytes">;
+
+export interface CleanReaderOptions<Segment> {
   readonly native: Scans;
   readonly codecs: Codecs;
   readonly pace: CleaningPace;
@@ -40,7 +42,7 @@ export interface CleanReaderOptions {
   /** Read at a time; a larger batch makes the buffer grow to its size. */
   readonly chunkBytes: number;
   /** Throws CleaningAborted when the segment is not part of its log any more. */
-  readonly guard: (segment: SealedSegment) => void;
+  readonly guard: (segment: Segment) => void;
 }
 
 /**
@@ -56,8 +58,8 @@ export interface CleanReaderOptions {
  * Cold pages are read off the loop. Errors: KafkaError for damage, CleaningAborted, DiskFault.
  * Owner: one cleaning. The bytes of a batch are valid until the next `fill`.
  */
-export class CleanReader {
-  readonly #options: CleanReaderOptions;
+export class CleanReader<Segment extends StoredBatches = SealedSegment> {
+  readonly #options: CleanReaderOptions<Segment>;
   /** What was read from the file. */
   #chunk: Uint8Array;
   /** Where the batches lie: the chunk, or what was made of earlier formats and of large batches. */
@@ -68,19 +70,19 @@ export class CleanReader {
   start = 0;
   sizeBytes = 0;
   #filled = 0;
-  #segment: SealedSegment | null = null;
+  #segment: Segment | null = null;
   /** In the file: of the byte after the current batch. */
   #position = 0;
   #nextOffset: Offset = 0 as Offset;
 
-  constructor(options: CleanReaderOptions) {
+  constructor(options: CleanReaderOptions<Segment>) {
     this.#options = options;
     this.#chunk = new Uint8Array(options.chunkBytes);
     this.bytes = this.#chunk;
   }
 
   /** `position` is where a batch starts, or the end. */
-  begin(segment: SealedSegment, position: number): void {
+  begin(segment: Segment, position: number): void {
     this.#segment = segment;
     this.#position = position;
     this.#nextOffset = segment.baseOffset;

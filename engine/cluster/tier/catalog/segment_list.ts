@@ -23,7 +23,7 @@ export class SegmentList {
   readonly finished: RemoteSegment[] = [];
   readonly copying = new Map<Uuid, RemoteSegment>();
   readonly deleting = new Map<Uuid, RemoteSegment>();
-  /** The highest end of a finished segment that a leader has deleted. */
+  /** The highest end of a finished segment that a leader has deleted, and not replaced. */
   deletedUpTo = 0;
   /** For each index of `finished`, an upper bound on the end offsets up to that index. */
   readonly #reach: number[] = [];
@@ -62,6 +62,13 @@ export class SegmentList {
     return this.covering(baseOffset).some((each) => each.id === id);
   }
 
+  /** Whether another finished segment has the same offsets, as the one has that a purge replaces it with. */
+  hasTwin({ baseOffset, id, nextOffset }: RemoteSegment): boolean {
+    return this.covering(baseOffset).some(
+      (each) => each.id !== id && each.baseOffset === baseOffset && each.nextOffset === nextOffset,
+    );
+  }
+
   #finish(segment: RemoteSegment): void {
     this.copying.delete(segment.id);
     const [at, reach] = [this.#countUpTo(segment.baseOffset), this.#reach];
@@ -74,7 +81,8 @@ export class SegmentList {
   #takeFinished(id: Uuid): RemoteSegment | undefined {
     const at = this.finished.findIndex((segment) => segment.id === id);
     if (at < 0) return undefined;
-    this.deletedUpTo = Math.max(this.deletedUpTo, this.finished[at]!.nextOffset);
+    const segment = this.finished[at]!;
+    if (!this.hasTwin(segment)) this.deletedUpTo = Math.max(this.deletedUpTo, segment.nextOffset);
     takeAt(this.#reach, at);
     return takeAt(this.finished, at);
   }

@@ -53,6 +53,13 @@ export interface PartitionNote {
   readonly logStartOffset: Offset;
   /** Segments with records that a restore has discarded. */
   readonly dropped: readonly Uuid[];
+  readonly purged?: PurgeMark;
+}
+
+/** The store has nothing left that the erasures below this offset, in the log of this epoch's leader, have erased. */
+export interface PurgeMark {
+  readonly below: number;
+  readonly leaderEpoch: number;
 }
 
 export type SmallObjects = Pick<Transfers, "get" | "list" | "put" | "remove">;

@@ -28,6 +28,8 @@ export class CacheFolder {
   readonly #configured: string | null;
   readonly #emptied: Promise<unknown>;
   readonly #waiting = new Set<(error: KafkaError) => void>();
+  /** Until the file is gone. */
+  readonly #removals = new Map<DiskFile, Promise<void>>();
   #made: Promise<void> | null = null;
   /** The number of checks since the pending free space query began; 0 if none is pending. */
   #checks = 0;
@@ -66,7 +68,18 @@ export class CacheFolder {
   removeFile(file: DiskFile): void {
     file.close();
     if (this.#context.isStopped) return; // shutdown removes the whole folder
-    void this.#context.transfers.removeChunk(file.path, { disk: this.disk }).catch(onlyKafkaErrors);
+    const removal = this.#context.transfers.removeChunk(file.path, { disk: this.disk });
+    this.#removals.set(file, removal);
+    void removal.then(() => this.#removals.delete(file), onlyKafkaErrors);
+  }
+
+  /** Waits for the removals that are under way, and repeats those that have failed. */
+  async finishRemovals(): Promise<void> {
+    for (const file of [...this.#removals.keys()]) {
+      await this.unlessStalled(async () => {
+        await this.#removals.get(file)?.catch(() => (this.removeFile(file), this.#removals.get(file)));
+      });
+    }
   }
 
   freeBytes(): Promise<number> {

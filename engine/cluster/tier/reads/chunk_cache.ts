@@ -1,16 +1,25 @@
 import { assert } from "../../../core/base/assert.ts";
+import type { Uuid } from "../../../core/base/uuid.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { DiskFault, KafkaError } from "../../../core/model/errors.ts";
 import type { Cancel } from "../../../io/clock.ts";
 import type { Disk, DiskFile } from "../../../io/disk.ts";
 import { Semaphore } from "../../../io/async/semaphore.ts";
+import type { PartitionId } from "../catalog/remote_segment.ts";
 import { CacheFolder, CHECK_MS } from "./cache_folder.ts";
 import { CachedChunk } from "./cached_chunk.ts";
 import type { ChunkIndex } from "./cached_chunk.ts";
 import { onlyKafkaErrors } from "../tier_context.ts";
 import type { TierContext } from "../tier_context.ts";
 
+/** The segment that a chunk is a part of. */
+export interface ChunkSource {
+  readonly partition: PartitionId;
+  readonly segmentId: Uuid;
+}
+
 interface Entry {
+  readonly source: ChunkSource;
   readonly chunk: CachedChunk;
   readonly keys: readonly string[];
   usedAtMs: number;
@@ -142,7 +151,7 @@ export class ChunkCache {
   }
 
   /** If the folder is lost meanwhile, it resolves without the chunk. Rejects with KafkaError. */
-  async fill(keys: readonly string[], sizeBytes: number, download: Download): Promise<void> {
+  async fill(source: ChunkSource, keys: readonly string[], sizeBytes: number, download: Download): Promise<void> {
     const folder = this.#folder;
     const file = folder.newFile();
     let writing: Promise<ChunkIndex> | undefined;
@@ -156,13 +165,32 @@ export class ChunkCache {
       const chunk = new CachedChunk(file, sizeBytes, await folder.unlessStalled(() => (writing = write())));
       chunk.file.verified.advanceTo(this.#context.clock.monotonicMs());
       chunk.file.verified.add(0, sizeBytes, chunk.readableEnd);
-      if (folder === this.#folder) return this.#add({ chunk, keys, usedAtMs: this.#context.clock.monotonicMs() });
+      if (folder === this.#folder)
+        return this.#add({ source, chunk, keys, usedAtMs: this.#context.clock.monotonicMs() });
     } catch (error) {
       const isLost = this.#noteFailure(folder, error);
       if (!isLost) throw error;
     } finally {
       if (!this.#unfinished.has(file)) void this.#discard(folder, file, sizeBytes, writing);
     }
+  }
+
+  /** For chunks that no new read uses. Resolves when their files are gone. Rejects with KafkaError. */
+  async evict(isUnwanted: (source: ChunkSource) => boolean): Promise<void> {
+    const unwanted = (): Entry[] =>
+      [...this.#finished.values(), ...this.#unfinished.values()].filter(({ source }) => isUnwanted(source));
+    const nowMs = this.#context.clock.monotonicMs();
+    if (unwanted().some(({ usedAtMs }) => nowMs - usedAtMs < SENT_MS)) await this.#context.sleep(SENT_MS);
+    for (const entry of unwanted()) this.#drop(entry);
+    await this.#folder.finishRemovals();
+  }
+
+  /** For temporary files, which a start removes too. Rejects with KafkaError unless it has room for `bytes`. */
+  async scratchFolder(bytes: number): Promise<CacheFolder> {
+    await this.open();
+    const [folder, { neededBytes }] = [this.#folder, this.#context.host.environment.gate];
+    if ((await folder.unlessStalled(() => folder.freeBytes())) >= bytes + neededBytes) return folder;
+    throw new KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, `${folder.path} has no room to rewrite ${bytes} bytes`);
   }
 
   async clear(): Promise<void> {

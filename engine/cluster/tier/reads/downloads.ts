@@ -140,6 +140,15 @@ export class Downloads {
     return bytes;
   }
 
+  /** Removes the partition's chunks but those of `kept`, also the ones that are arriving. Rejects with KafkaError. */
+  async evictExcept({ index, topicId }: PartitionId, kept: readonly RemoteSegment[]): Promise<void> {
+    await Promise.allSettled(this.#arriving.values());
+    const ids = new Set(kept.map(({ id }) => id));
+    await this.cache.evict(
+      ({ partition, segmentId }) => partition.topicId === topicId && partition.index === index && !ids.has(segmentId),
+    );
+  }
+
   /** Begins `load`, unless one of that key is under way. */
   once(partition: PartitionId, key: string, load: () => Promise<void>): Promise<void> {
     const running =
@@ -187,7 +196,7 @@ export class Downloads {
     assert(!keys.some((key) => this.#arriving.has(key)), "concurrent downloads of one slice", first, end);
     const load = async (): Promise<void> => {
       await reservation;
-      await this.#loadChunk(outline, outline.slices.place(first, end), keys);
+      await this.#loadChunk(partition, outline, outline.slices.place(first, end), keys);
       for (const key of keys) this.failures.delete(key);
     };
     const arriving = this.#context.track(
@@ -197,10 +206,15 @@ export class Downloads {
     return arriving;
   }
 
-  #loadChunk(outline: SegmentOutline, place: ChunkPlace, keys: readonly string[]): Promise<void> {
+  #loadChunk(
+    partition: PartitionId,
+    outline: SegmentOutline,
+    place: ChunkPlace,
+    keys: readonly string[],
+  ): Promise<void> {
     const { counts, transfers } = this.#context;
     const frames = outline.frames === null ? undefined : framesFor(outline.frames, place);
-    return this.cache.fill(keys, place.length, async (path, disk) => {
+    return this.cache.fill({ partition, segmentId: outline.segment.id }, keys, place.length, async (path, disk) => {
       const order = { key: outline.keys.log, place, frames, epochs: outline.segment.epochs, path };
       const index = await this.#throttled(this.#chunkPermits, place.length, () => transfers.getChunk(order, { disk }));
       counts.downloadedBytes += index.downloadedBytes;

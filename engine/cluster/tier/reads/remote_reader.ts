@@ -6,7 +6,13 @@ import { planRead } from "../../../storage/log/read_planner.ts";
 import type { RemoteStart } from "../../../storage/log/remote_start.ts";
 import { findTimestamp } from "../../../storage/log/timestamp_lookup.ts";
 import type { TimestampHit, TimestampQuery } from "../../../storage/log/timestamp_lookup.ts";
-import type { RemotePart, RemotePlan, RemoteRead, TieredLeader } from "../../../storage/partition/remote_part.ts";
+import type {
+  RemotePart,
+  RemotePlan,
+  RemotePurge,
+  RemoteRead,
+  TieredLeader,
+} from "../../../storage/partition/remote_part.ts";
 import { PendingRead, whenLoaded } from "../../../storage/segment/pending_read.ts";
 import { isOutOfRange } from "../../../storage/segment/read_plan.ts";
 import { DamagedSegment } from "../../../storage/segment/segment_lookup.ts";
@@ -15,6 +21,8 @@ import { collectAborted } from "../../../storage/segment/txn_index.ts";
 import type { AbortedTransaction } from "../../../storage/segment/txn_index.ts";
 import type { CachedChunk } from "./cached_chunk.ts";
 import type { Downloads, FoundChunk } from "./downloads.ts";
+import { StorePurge } from "../erasure/store_purge.ts";
+import type { PurgeParts } from "../erasure/store_purge.ts";
 import { findRemoteStart } from "../follower_start.ts";
 import type { AgreedSegment } from "../catalog/segment_list.ts";
 import type { SegmentOutline } from "../objects/segment_outline.ts";
@@ -34,15 +42,17 @@ const NO_POSITION = { offset: -1 as Offset, file: null, position: 0 };
  * A cache miss at any step throws PendingRead, and the read restarts after the download.
  */
 export class RemoteReader implements RemotePart {
+  readonly #parts: PurgeParts;
   readonly #context: TierContext;
   readonly #downloads: Downloads;
   readonly #findReplica: () => TieredReplica;
   /** Caches the pending read, because a fetch polls all its partitions whenever one of them has records. */
   #waiting: { readonly read: RemoteRead; readonly pending: PendingRead } | null = null;
 
-  constructor(context: TierContext, downloads: Downloads, findReplica: () => TieredReplica) {
-    this.#context = context;
-    this.#downloads = downloads;
+  constructor(parts: PurgeParts, findReplica: () => TieredReplica) {
+    this.#parts = parts;
+    this.#context = parts.context;
+    this.#downloads = parts.downloads;
     this.#findReplica = findReplica;
   }
 
@@ -89,6 +99,23 @@ export class RemoteReader implements RemotePart {
   async startBehind(leader: TieredLeader): Promise<RemoteStart> {
     const list = await this.#replica.refresh();
     return findRemoteStart(this.#context, this.#downloads, list, leader);
+  }
+
+  deleteLocal(): Promise<void> {
+    return this.#replica.deleteLocal();
+  }
+
+  beginPurge(): Promise<RemotePurge> {
+    return StorePurge.begin(this.#parts, this.#replica);
+  }
+
+  noteNothingToPurge(below: number): void {
+    const { history, hold, partition } = this.#replica;
+    const { leaderEpoch } = partition;
+    // Until then, the log may have erasures beyond the last stable offset that another replica has purged.
+    if (!partition.isLed || below < (partition.log.epochs.entries.at(-1)?.startOffset ?? 0)) return;
+    hold.noteLocalPurge(leaderEpoch);
+    if (history.purged?.leaderEpoch !== leaderEpoch) history.purged = { below, leaderEpoch };
   }
 
   /** Compaction before the topic was tiered may have left the end of a segment without records. */

@@ -24,68 +24,36 @@ import { TIME_ENTRY_BYTES } from "../../../storage/segment/time_index.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import { fileSource } from "./file_source.ts";
 import { loadTimes } from "../segment_times.ts";
-import { formatManifest, joinIndexes, keysOf } from "../objects/object_layout.ts";
 import type { Indexes } from "../objects/object_layout.ts";
-import { SegmentState, epochsWithin } from "../catalog/remote_segment.ts";
-import type { PartitionId, RemoteSegment } from "../catalog/remote_segment.ts";
+import { epochsWithin } from "../catalog/remote_segment.ts";
+import type { RemoteSegment } from "../catalog/remote_segment.ts";
 import type { TierContext } from "../tier_context.ts";
+import { storeCopy } from "./store_copy.ts";
+import type { Uploader } from "./store_copy.ts";
 import type { SegmentFile } from "./transfers.ts";
 
-export interface Upload {
-  readonly partition: PartitionId;
+export interface Upload extends Uploader {
   readonly log: Log;
   readonly local: SealedSegment;
   /** Below that of `local` when the copy also stands for empty segments before it. */
   readonly baseOffset: Offset;
   readonly nextOffset: Offset;
-  /** Throws KafkaError once this node must abort the upload. */
-  requireLeading(): void;
-  /** Rejects unless the objects have gone to this cluster's store. */
-  confirmStore(): Promise<void>;
-  /** Called for a copy that will never be finished. */
-  abandon(segment: RemoteSegment): void;
 }
 
-/** verify -> COPY_STARTED -> three objects -> COPY_FINISHED. So the catalog knows of every object. */
 export async function uploadSegment(context: TierContext, catalog: Catalog, upload: Upload): Promise<RemoteSegment> {
-  const { counts, settings, transfers } = context;
-  const { log, partition, requireLeading } = upload;
+  const { log, requireLeading } = upload;
   const [file, indexes] = [await verifiedFile(context, upload), await indexesOf(context, upload)];
   const times = await loadTimes(log, upload.local);
   requireLeading();
   if (times === null) throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "the log has closed during an upload");
-  const segment = describe(context, upload, indexes, times.newestMs);
-  const keys = keysOf(settings.keyPrefix, partition, segment);
-  const manifest = formatManifest({ ...settings, partition, segment, indexes, nowMs: segment.copiedAtMs });
-  try {
-    await catalog.publish(partition, [{ kind: "added", segment }]);
-    const permit = async (range: ByteRange): Promise<void> => {
-      await context.pace("upload", range.length);
-      requireLeading();
-      await yieldToAcks(context, upload, range);
-    };
-    await transfers.putSegment(keys.log, file, { disk: log.disk, permit });
-    await transfers.put(keys.indexes, joinIndexes(indexes));
-    // Verify again: the upload reread the file, and a rebuilt catalog trusts every copy with a manifest.
-    await verifiedFile(context, upload);
-    requireLeading();
-    await transfers.put(keys.manifest, manifest);
-    await upload.confirmStore();
-    requireLeading();
-  } catch (error) {
-    upload.abandon(segment);
-    throw error;
-  }
-  const list = await catalog.publish(partition, [
-    { kind: "updated", id: segment.id, state: SegmentState.COPY_FINISHED },
-  ]);
-  const listed = list.covering(segment.baseOffset).find(({ id }) => id === segment.id);
-  if (listed !== undefined) {
-    counts.copiedBytes += segment.sizeBytes;
-    return listed;
-  }
-  upload.abandon(segment);
-  throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "another leader has deleted the copy meanwhile");
+  return storeCopy(context, catalog, upload, {
+    segment: describe(context, upload, indexes, times.newestMs),
+    indexes,
+    file,
+    disk: log.disk,
+    beforeRead: (range) => yieldToAcks(context, upload, range),
+    verify: () => verifiedFile(context, upload),
+  });
 }
 
 /** The transfer thread then finds the range in the page cache. */

@@ -31,11 +31,15 @@ export async function purgeReplicas(
   for (const target of topic.all as readonly RemoteTarget[]) {
     const { highWatermark } = await target.bounds();
     const nodeIds = target.hasErasures ? (replicas.get(target.index) ?? [target.route.nodeId]) : [];
-    const purging = nodeIds.map(async (nodeId) => {
+    const purgeOn = async (nodeId: number): Promise<PartitionOutcome> => {
       const outcome = silent.get(nodeId) ?? (await purgeReplica(link, target, nodeId, highWatermark, silent));
       return { ...outcome, partition: target.index, nodeId };
-    });
-    outcomes.push(...(await Promise.all(purging)));
+    };
+    // A follower of a tiered log can only purge after its leader.
+    const leaderId = target.route.nodeId;
+    for (const isLeader of [true, false]) {
+      outcomes.push(...(await Promise.all(nodeIds.filter((id) => (id === leaderId) === isLeader).map(purgeOn))));
+    }
     onProgress(target.index + 1);
   }
   return purgeResultOf(outcomes);

@@ -1,0 +1,121 @@
+/** Erased bytes leave a folder store and the chunk caches. */
+import { expect, test } from "bun:test";
+import { mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { connect } from "../../../../engine/embed/index.ts";
+import type { ConnectionTopic } from "../../../../engine/embed/index.ts";
+import { valuesOf } from "../../../support/connection/erasure_contract.ts";
+import { filesWith } from "../../../support/connection/holders.ts";
+import { nodesIn } from "../../../support/connection/places.ts";
+import { until } from "../../../support/programs/until.ts";
+
+const SECRET = "forget-me";
+const TIMEOUT_MS = 90_000;
+
+async function tieredTopic(brokers: number, config: Record<string, string> = {}) {
+  const stack = new AsyncDisposableStack();
+  const root = mkdtempSync(join(tmpdir(), "millrace-store-"));
+  stack.defer(() => rmSync(root, { recursive: true }));
+  const store = mkdtempSync(join(root, "store"));
+  const place = stack.use(
+    await nodesIn(brokers, {
+      "remote.log.storage.system.enable": "true",
+      "rsm.config.storage.root": store,
+      "remote.log.manager.task.interval.ms": "100",
+      "remote.log.manager.task.retry.backoff.max.ms": "200",
+      "rlmm.config.remote.log.metadata.topic.num.partitions": "1",
+    }),
+  );
+  const db = stack.use(await connect(place.target));
+  const tiered = { "remote.storage.enable": "true", "internal.segment.bytes": "2000", "local.retention.bytes": "1" };
+  const topic = await db.topic<unknown>("t", { config: { ...tiered, "file.delete.delay.ms": "0", ...config } });
+  return {
+    ...place,
+    topic,
+    store,
+    copies: () => readdirSync(store, { recursive: true, encoding: "utf8" }).filter((name) => name.endsWith(".log")),
+    holders: (text = SECRET) => [...filesWith(store, text), ...filesWith(place.dir, text)],
+    [Symbol.asyncDispose]: () => stack.disposeAsync(),
+  };
+}
+
+/** Each batch fills a segment. Resolves to the values of the other keys. */
+async function fill(topic: ConnectionTopic<unknown>, count: number, secretsAt: readonly number[]): Promise<string[]> {
+  const values = Array.from({ length: count }, (_, at) => `kept ${at} `.padEnd(1_200, "."));
+  for (const [at, value] of values.entries()) {
+    const secrets = secretsAt.includes(at) ? [{ key: SECRET, value: `${SECRET} ${at}` }] : [];
+    await topic.append([...secrets, { key: `other-${at}`, value }]);
+  }
+  return values;
+}
+
+const isLocal = (path: string) => path.includes("/t-0/");
+
+test.each([1, 3])(
+  "on %d nodes, only the copies with the key are replaced, and the caches lose it",
+  async (brokers) => {
+    await using place = await tieredTopic(brokers);
+    const { copies, dir, holders, topic } = place;
+    const values = await fill(topic, 6, [1, 3]);
+    await until("the key is remote only", () => copies().length === 5 && !holders(`${SECRET} 3`).some(isLocal));
+    expect(await valuesOf(topic)).toHaveLength(8);
+    expect(filesWith(dir, `${SECRET} 1`)).not.toEqual([]);
+    const before = copies();
+
+    await topic.erase(SECRET);
+    expect((await topic.purge()).left).toEqual([]);
+    expect(holders()).toEqual([]);
+    expect(before.filter((name) => copies().includes(name))).toHaveLength(3);
+    expect(await valuesOf(topic)).toEqual(values);
+    expect((await topic.get("other-3"))?.value).toBe(values[3]);
+
+    const more = await fill(topic, 2, []);
+    await until("uploads and local retention go on", () => !holders("kept 5").some(isLocal));
+    expect(await valuesOf(topic)).toEqual([...values, ...more]);
+    expect(holders()).toEqual([]);
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  "the copies of local segments, and deleted records that share a copy with live ones",
+  async () => {
+    await using place = await tieredTopic(1, { "local.retention.bytes": "-1", "retention.bytes": "-1" });
+    const { copies, holders, topic } = place;
+    await topic.append({ key: SECRET, value: SECRET });
+    const values = await fill(topic, 4, [2]);
+    await until("the copies", () => copies().length === 3);
+    await topic.deleteBefore(1);
+    await topic.erase(SECRET);
+    expect((await topic.purge()).left).toEqual([]);
+    expect(holders()).toEqual([]);
+    await until("the last segment is copied, and none twice", () => copies().length === 4);
+    expect(await valuesOf(topic)).toEqual(values);
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  "a store that is down is named, the followers keep the erasure, and the next purge completes",
+  async () => {
+    await using place = await tieredTopic(3, { "local.retention.bytes": "-1", "retention.bytes": "-1" });
+    const { copies, holders, store, topic } = place;
+    const values = await fill(topic, 4, [1, 3]);
+    await until("the copies", () => copies().length === 3);
+    await topic.erase(SECRET);
+    renameSync(store, `${store}.away`);
+    writeFileSync(store, "");
+    const { left } = await topic.purge();
+    expect(new Set(left.map(({ nodeId }) => nodeId)).size).toBe(3);
+    expect(left[0]!.reason).toContain("the tiered segments are not all purged");
+    expect(await valuesOf(topic)).toEqual(values);
+
+    rmSync(store);
+    renameSync(`${store}.away`, store);
+    await until("a complete purge", async () => (await topic.purge()).left.length === 0);
+    expect(holders()).toEqual([]);
+    expect(await valuesOf(topic)).toEqual(values);
+  },
+  TIMEOUT_MS,
+);
