@@ -112,7 +112,7 @@ export class Tier {
     const transfers = objects ? direct : new TransferThread({ setup, logger, fallback: direct });
     const context = (this.#context = new TierContext(host, settings, transfers, logger));
     const catalog = (this.#catalog = new Catalog(context));
-    this.#downloads = new Downloads(context, permits("remote.log.reader.threads"));
+    this.#downloads = new Downloads(context, catalog, permits("remote.log.reader.threads"));
     this.#copiers = permits("remote.log.manager.copier.thread.pool.size");
     this.#cleaners = permits("remote.log.manager.copier.thread.pool.size");
     const findLacking = (isStrict: boolean): Promise<string | null> => this.#findLacking(isStrict);

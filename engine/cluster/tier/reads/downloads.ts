@@ -1,11 +1,13 @@
 import { assert } from "../../../core/base/assert.ts";
 import { PendingRead } from "../../../storage/segment/pending_read.ts";
+import { ObjectStoreError } from "../../../io/object_store.ts";
 import type { ByteRange } from "../../../io/object_store.ts";
 import { Semaphore } from "../../../io/async/semaphore.ts";
 import type { CachedChunk } from "./cached_chunk.ts";
 import { ChunkCache, LEFT_MS } from "./chunk_cache.ts";
 import { framesFor, parseFrameTable } from "../objects/compressed_layout.ts";
 import { keysOf, parseManifest } from "../objects/object_layout.ts";
+import type { Catalog } from "../catalog/catalog.ts";
 import type { PartitionId, RemoteSegment } from "../catalog/remote_segment.ts";
 import { outlineOf } from "../objects/segment_outline.ts";
 import type { SegmentOutline } from "../objects/segment_outline.ts";
@@ -35,6 +37,7 @@ export class Downloads {
   /** By download key. An entry stays until the download succeeds or the Tier expires it. */
   readonly failures = new Map<string, ReadFailure>();
   readonly #context: TierContext;
+  readonly #catalog: Catalog;
   readonly #chunkPermits: Semaphore;
   /** Limits in-memory downloads, which must not queue behind chunks. */
   #smallPermits: Semaphore | null = null;
@@ -46,7 +49,8 @@ export class Downloads {
   /** When each partition was last read, the oldest first. */
   readonly #readers = new Map<string, number>();
 
-  constructor(context: TierContext, permits: Semaphore) {
+  constructor(context: TierContext, catalog: Catalog, permits: Semaphore) {
+    this.#catalog = catalog;
     this.#context = context;
     this.cache = new ChunkCache(context);
     this.#chunkPermits = permits;
@@ -56,7 +60,8 @@ export class Downloads {
   outline(partition: PartitionId, segment: RemoteSegment): SegmentOutline {
     const known = this.#outlines.get(segment.id);
     if (known === undefined) {
-      throw PendingRead.onDownload(this.once(partition, segment.id, () => this.#loadOutline(partition, segment)));
+      const load = () => this.#unlessReplaced(partition, segment, this.#loadOutline(partition, segment));
+      throw PendingRead.onDownload(this.once(partition, segment.id, load));
     }
     this.#outlines.delete(segment.id);
     this.#outlines.set(segment.id, known);
@@ -175,6 +180,17 @@ export class Downloads {
     }
   }
 
+  /** After a purge has replaced the segment, the reader plans again and finds the new one. */
+  async #unlessReplaced(partition: PartitionId, segment: RemoteSegment, loading: Promise<void>): Promise<void> {
+    try {
+      await loading;
+    } catch (error) {
+      if (!(error instanceof ObjectStoreError) || !error.isMissing) throw error;
+      const list = await this.#catalog.refresh(partition);
+      if (list.isFinished(segment) || !list.hasTwin(segment)) throw error;
+    }
+  }
+
   async #loadOutline(partition: PartitionId, segment: RemoteSegment): Promise<void> {
     const { chunkBytes, keyPrefix } = this.#context.settings;
     const keys = keysOf(keyPrefix, partition, segment);
@@ -196,7 +212,8 @@ export class Downloads {
     assert(!keys.some((key) => this.#arriving.has(key)), "concurrent downloads of one slice", first, end);
     const load = async (): Promise<void> => {
       await reservation;
-      await this.#loadChunk(partition, outline, outline.slices.place(first, end), keys);
+      const loading = this.#loadChunk(partition, outline, outline.slices.place(first, end), keys);
+      await this.#unlessReplaced(partition, outline.segment, loading);
       for (const key of keys) this.failures.delete(key);
     };
     const arriving = this.#context.track(

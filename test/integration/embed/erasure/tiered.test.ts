@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "../../../../engine/embed/index.ts";
 import type { ConnectionTopic } from "../../../../engine/embed/index.ts";
+import { printed } from "../../../support/cli/harness.ts";
 import { valuesOf } from "../../../support/connection/erasure_contract.ts";
 import { filesWith } from "../../../support/connection/holders.ts";
 import { nodesIn } from "../../../support/connection/places.ts";
@@ -114,6 +115,60 @@ test(
     rmSync(store);
     renameSync(`${store}.away`, store);
     await until("a complete purge", async () => (await topic.purge()).left.length === 0);
+    expect(holders()).toEqual([]);
+    expect(await valuesOf(topic)).toEqual(values);
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  "a replica that was away over the purge, and then leads, uploads no erased record",
+  async () => {
+    await using place = await tieredTopic(3, { "local.retention.bytes": "-1", "remote.copy.lag.ms": "3600000" });
+    const { copies, holders, kit, store, topic } = place;
+    const values = await fill(topic, 3, [0, 1]);
+    await until("the leader writes to the store", () => filesWith(store, "logStartOffset").length > 0);
+    const away = (kit.leaderOf("t") % 3) + 1;
+    await kit.stopBroker(away);
+    await topic.erase(SECRET);
+    expect((await topic.purge()).left).toEqual([expect.objectContaining({ nodeId: away })]);
+    await kit.startBroker(away);
+    await kit.moveLeader("t", 0, away);
+    await printed([
+      "configs",
+      "-b",
+      kit.bootstrapServers,
+      "--alter",
+      "--topic",
+      "t",
+      "--delete-config",
+      "remote.copy.lag.ms",
+    ]);
+    await kit.clock.advance(2_000);
+    expect(filesWith(store, SECRET)).toEqual([]);
+    expect((await topic.purge()).left).toEqual([]);
+    await until("the copies", () => copies().length >= 2);
+    expect(holders()).toEqual([]);
+    expect(await valuesOf(topic)).toEqual(values);
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  "a purge beside running uploads leaves nothing in the store",
+  async () => {
+    await using place = await tieredTopic(1);
+    const { copies, holders, topic } = place;
+    const values: string[] = [];
+    for (let round = 0; round < 4; round++) {
+      values.push(...(await fill(topic, 8, [0, 3, 6])));
+      const count = copies().length;
+      await until("an upload", () => copies().length > count);
+      await topic.erase(SECRET);
+      expect((await topic.purge()).left).toEqual([]);
+      expect(holders()).toEqual([]);
+    }
+    await until("all copies", () => copies().length === values.length);
     expect(holders()).toEqual([]);
     expect(await valuesOf(topic)).toEqual(values);
   },
