@@ -12,6 +12,7 @@ import type { RegistryRequest, RegistryResponse } from "../server/kafka/registry
 import type { BatchRefusal } from "../storage/log/append_result.ts";
 import type { IdNames } from "./api/routes_schemas.ts";
 import { PARTS, type Part, nameInHeader, schemaHeaderOf, schemaIdOf } from "./formats/framing.ts";
+import { needsNoSchema } from "./schemaless_records.ts";
 
 /** A permanently deleted id is accepted for about this long. */
 const FRESH_MS = 30_000;
@@ -47,6 +48,7 @@ export class IdValidation {
     topic: string,
     rules: SchemaValidation | null,
     pieces: readonly Uint8Array[],
+    erasureId: string | null = null,
   ): Promise<BatchRefusal | null> {
     const checks = PARTS.flatMap((side) => {
       const strategy = rules?.[side] ?? null;
@@ -57,6 +59,7 @@ export class IdValidation {
       let batchIndex = -1;
       for (const record of await this.#recordsOf(pieces)) {
         if (++batchIndex % RECORDS_PER_LOOK === 0 && turn.isOver) await turn.next();
+        if (needsNoSchema(record, erasureId)) continue;
         for (const { passed, side, strategy } of checks) {
           const bytes = record[side];
           if (bytes === null) continue;

@@ -1,3 +1,4 @@
+import { erasureIdOf } from "../cluster/metadata/configs/topic_configs.ts";
 import type { MetadataImage } from "../cluster/metadata/image.ts";
 import { isRegistryTopic } from "../cluster/metadata/registry_topic.ts";
 import type { Store } from "../cluster/store/store.ts";
@@ -105,7 +106,8 @@ export class Registry implements RegistryService {
   }
 
   validate(partition: Partition, records: readonly Uint8Array[]): Promise<BatchRefusal | null> {
-    return this.#validation.check(partition.topic, partition.log.config.schemaValidation, records);
+    const erasureId = erasureIdOf(this.#parts.store.image, partition.topicId);
+    return this.#validation.check(partition.topic, partition.log.config.schemaValidation, records, erasureId);
   }
 
   async claimTopic(backoffMs = 0): Promise<void> {

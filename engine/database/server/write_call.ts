@@ -8,6 +8,7 @@ import type { ValueOf } from "../../core/wire/schema.ts";
 import { within } from "../../io/async/wait.ts";
 import { positionMetadata, positionOffset } from "../../server/coordinators/group/committed_offset.ts";
 import type { AnswerOf, Call } from "../../server/kafka/call.ts";
+import { mayNotErase, refusalOfErasures } from "../../server/kafka/erasure_rights.ts";
 import { ADDS_SINCE_VERSION, verifyTransaction } from "../../server/kafka/handlers/produce_verification.ts";
 import { READ_GROUP, READ_TOPIC, WRITE_ID, WRITE_TOPIC } from "../../server/security/needs.ts";
 import type { VerificationGuard } from "../../storage/segment/verification.ts";
@@ -132,6 +133,10 @@ export class WriteCall {
     this.#requireLed();
     for (const batch of this.#parts.flatMap(({ batches }) => batches)) {
       const { partition } = batch.target;
+      if (mayNotErase(this.#call, partition)) {
+        const refusal = await refusalOfErasures(this.#call, partition, [batch.bytes]);
+        if (refusal !== null) throw new KafkaError(refusal.errorCode, refusal.message);
+      }
       if (partition.log.config.schemaValidation !== null) {
         if (services.registry === null) throw new KafkaError(ErrorCode.INVALID_RECORD, "no schema registry is running");
         const refusal = await services.registry.validate(partition, [batch.bytes]);

@@ -300,6 +300,10 @@ function planBrokerChanges(
   after: Values,
 ): MetadataRecord[] {
   const { config, image } = context;
+  // Without it, the records of pending erasures would be readable again, and never be purged.
+  if (changes.keys().some((name) => name.startsWith(ERASURE_ID_CONFIG))) {
+    throw invalid("A topic's erasure ID cannot be changed.");
+  }
   for (const [name, value] of changes) checkMinIsrChange(image, target, name, value);
   const set = new Map<string, string>();
   for (const [name, value] of changes) {

@@ -27,6 +27,7 @@
  * - After a producer's first batch got a retriable error, its later ones are OUT_OF_ORDER_SEQUENCE_NUMBER
  *   until that batch comes again: see first_batches.ts.
  * - A topic that validates schema ids refuses a batch with INVALID_RECORD if one record has no valid id.
+ * - An erasure record or an expiry from a user without Delete is TOPIC_AUTHORIZATION_FAILED: see erasure_rights.ts.
  * - An append that is not durable within the request's timeout is REQUEST_TIMED_OUT; it may still be.
  */
 import { ZERO_UUID } from "../../../core/base/uuid.ts";
@@ -62,6 +63,7 @@ import type { Call, Reply, ServedApi } from "../call.ts";
 import { WRITE_ID, WRITE_TOPIC } from "../../security/needs.ts";
 import { currentLeaderOf, leadersOf, whyMissing } from "../cluster_view.ts";
 import type { NodeAnswer } from "../cluster_view.ts";
+import { mayNotErase, refusalOfErasures } from "../erasure_rights.ts";
 import { isFirstBatch, producerOf } from "../first_batches.ts";
 import { UNVERIFIED, verifyTransaction } from "./produce_verification.ts";
 import type { Verdict, Verdicts } from "./produce_verification.ts";
@@ -383,9 +385,10 @@ class ProduceCall implements Reply, Expiry {
       fail(answer, ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, "the producer's first batch has to be sent again first");
       return answer;
     }
-    const appended = partition.log.config.schemaValidation === null
+    const isRestricted = mayNotErase(this.#call, partition);
+    const appended = partition.log.config.schemaValidation === null && !isRestricted
       ? partition.appendInOrder(data.records!, verdict.guard, false, scanned)
-      : this.#appendValidated(partition, data.records!, verdict);
+      : this.#appendValidated(partition, data.records!, verdict, isRestricted);
     if (appended instanceof Promise) {
       (this.#prepared ??= []).push(this.#takeLater(answer, partition, appended, totalBytes(data.records!)));
     } else {
@@ -394,9 +397,13 @@ class ProduceCall implements Reply, Expiry {
     return answer;
   }
 
-  #appendValidated(partition: Partition, records: readonly Uint8Array[], { guard }: Verdict) {
+  #appendValidated(partition: Partition, records: readonly Uint8Array[], { guard }: Verdict, isRestricted: boolean) {
     const { registry } = this.#call.services;
-    const check = async () => (registry === null ? NO_REGISTRY : registry.validate(partition, records));
+    const check = async () => {
+      const refusal = isRestricted ? await refusalOfErasures(this.#call, partition, records) : null;
+      if (refusal !== null || partition.log.config.schemaValidation === null) return refusal;
+      return registry === null ? NO_REGISTRY : registry.validate(partition, records);
+    };
     return partition.appendChecked(records, guard, check);
   }
 
