@@ -46,6 +46,8 @@ export class IndexBuilder {
   #hasRebuildFailed = false;
   /** The log's `settledSwapCount` when the latest build began. A stored state predates all swaps. */
   #builtAfterSwaps = 0;
+  /** The log's `recopyCount` when each state was begun. */
+  readonly #recopyCounts = new WeakMap<IndexState, number>();
   #discarding: Promise<unknown> = Promise.resolve();
   /** The purge corrects the positions of the records that it moves. */
   #isPurging = false;
@@ -62,6 +64,9 @@ export class IndexBuilder {
   /** Null if there is none to use until the next `catchUp`. Another process's log can end earlier than it did. */
   get state(): IndexState | null {
     const state = this.#state;
+    // A repair may have brought back erased records that it has forgotten.
+    const isRepaired = state !== null && this.#recopyCounts.get(state) !== this.#partition.log.compaction.recopyCount;
+    if (isRepaired && state.ledger.id !== null) return null;
     return state === null || state.runs.isCorrupt || state.endOffset > this.#partition.log.logEndOffset ? null : state;
   }
 
@@ -228,6 +233,8 @@ export class IndexBuilder {
   #stateOf(checkpoint: Checkpoint): IndexState {
     if (checkpoint === NO_CHECKPOINT) this.#builtAfterSwaps = this.#partition.log.compaction.settledSwapCount;
     const parts = { partition: this.#partition, files: this.#files, clock: this.#machine.clock };
-    return new IndexState(parts, checkpoint, () => this.#host.erasureId);
+    const state = new IndexState(parts, checkpoint, () => this.#host.erasureId);
+    this.#recopyCounts.set(state, this.#partition.log.compaction.recopyCount);
+    return state;
   }
 }

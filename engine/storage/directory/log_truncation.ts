@@ -14,6 +14,7 @@ import { LogDamaged, LogSalvaged } from "../log/verdict.ts";
 import type { RestoredFront } from "../scrub/restore_front.ts";
 import { closeForGood, pathsFor } from "./directory_parts.ts";
 import type { DirectoryParts } from "./directory_parts.ts";
+import { discardKeyIndex } from "../log/outdated_index.ts";
 import { keepSegments } from "./kept_segments.ts";
 import { linkFolder } from "./linked_folder.ts";
 import type { LinkSource } from "./linked_folder.ts";
@@ -93,6 +94,7 @@ export class LogTruncation {
     const steps = [
       () => this.#checkpoints.persistCut(topic, partition, { endOffset, keptOffset, startsAnew: false }),
       () => (damage.broken !== null || failure instanceof LogSalvaged) && this.#keepFrom(entry, endOffset, "damaged"),
+      () => discardKeyIndex(disk, dir),
       () => (keptOffset === 0 ? removeSegments(disk, dir) : truncateFiles(disk, scanner, dir, endOffset)),
       () => failure instanceof LogSalvaged && disk.remove(`${dir}/${SALVAGE_NOTE_FILE}`),
       () => removeDamageNote(disk, dir),

@@ -12,6 +12,8 @@ export class LogCompaction {
   swapCount = 0;
   /** `swapCount` when the cleaner last let go of the log. */
   settledSwapCount = 0;
+  /** It grows before and after a swap for the batches of another replica. */
+  recopyCount = 0;
   /** An embedded database sets it: see SpentMarkers. */
   dropsSpentMarkers = false;
   /** Its topic has an erasure ID. */

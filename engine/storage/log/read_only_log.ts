@@ -90,7 +90,7 @@ const NOWHERE: KnownPosition = { offset: -1 as Offset, file: null, position: 0 }
 export class ReadOnlyLog {
   readonly dir: string;
   /** The count rises whenever a refresh finds that a segment was replaced. */
-  readonly compaction = { settledSwapCount: 0 };
+  readonly compaction = { settledSwapCount: 0, recopyCount: 0 };
   readonly #options: ReadOnlyLogOptions;
   readonly #scanner = new HeaderScanner();
   readonly #indexes = new LastIndex();

@@ -9,6 +9,7 @@ import { CleaningAborted } from "../cleaner/clean_pace.ts";
 import type { CleaningPace } from "../cleaner/clean_pace.ts";
 import { endTransactionMarker } from "../segment/control_record.ts";
 import type { Log } from "../log/log.ts";
+import { discardKeyIndex } from "../log/outdated_index.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
 import { LogCursor } from "../read/log_cursor.ts";
 import { localSource } from "../read/log_source.ts";
@@ -89,10 +90,15 @@ function isActivePurged({ activeBaseOffset, compaction }: Log): boolean {
 
 /** `open` null: the batches are the same as before, and so is the transaction index. */
 async function replace(task: RecopyTask, old: SealedSegment, open: OpenTransactions | null): Promise<void> {
-  const { environment } = task;
+  const { environment, log } = task;
   guard(task, old);
   const purgedBelow = (task.isCompacted ? old.nextOffset : 0) as Offset;
-  await rewriteSegments({ ...task, purgedBelow }, [old], old.readableBytes, async (output) => {
+  const beforeSwap = async (): Promise<void> => {
+    await task.beforeSwap();
+    await discardKeyIndex(environment.disk, log.dir);
+    log.compaction.recopyCount++;
+  };
+  await rewriteSegments({ ...task, beforeSwap, purgedBelow }, [old], old.readableBytes, async (output) => {
     if (open === null) copyAborted(old, output);
     for await (const run of batchesOf(task, old)) {
       if (environment.gate.isExhausted) throw new DiskFault("repair", old.file.path, "ENOSPC");
@@ -100,6 +106,7 @@ async function replace(task: RecopyTask, old: SealedSegment, open: OpenTransacti
       if (output.isFull) await output.flush();
     }
   });
+  log.compaction.recopyCount++;
 }
 
 export function addCopied(output: CleanedOutput, copied: CopiedBatch, open: OpenTransactions | null): void {

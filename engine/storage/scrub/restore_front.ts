@@ -8,6 +8,7 @@ import { scans } from "../../io/scans.ts";
 import { CleanedOutput } from "../cleaner/clean_output.ts";
 import { CleaningAborted } from "../cleaner/clean_pace.ts";
 import { REWRITE_BUFFER_BYTES } from "../cleaner/rewrite_segment.ts";
+import { discardKeyIndex } from "../log/outdated_index.ts";
 import { parseProducerSnapshot } from "../producers/producer_snapshot.ts";
 import { SEGMENT_OFFSET_SPAN_MAX } from "../segment/active_segment.ts";
 import type { SealedSegment } from "../segment/sealed_segment.ts";
@@ -117,6 +118,7 @@ class FrontCopy {
    */
   async #addSegments(): Promise<void> {
     const { dir, disk } = this.#task.log;
+    await discardKeyIndex(disk, dir);
     for (const part of this.#parts.toReversed()) {
       const { log, offsetIndex, timeIndex, txnIndex } = part.sealed!.files;
       part.isUsed = true;
