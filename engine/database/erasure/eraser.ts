@@ -14,6 +14,7 @@ import { CorruptIndex } from "../keys/runs/run_store.ts";
 import type { OwnedPartition } from "../owned_partition.ts";
 import type { Reclaimer } from "../space/reclaimer.ts";
 import { dueTimeOf, expireStreams } from "./expire_streams.ts";
+import { keptCopies } from "./kept_copies.ts";
 import { heldBack, purge, untilStable } from "./purge.ts";
 import type { PurgeContext, PurgeOutcome } from "./purge.ts";
 
@@ -72,7 +73,8 @@ export class Eraser {
     await untilStable(this.#context, target, offset);
     const late = target.partition.lastStableOffset < offset ? [heldBack(target)] : [];
     const { left, rewrittenBytes } = await this.#enqueue(target);
-    return { left: [...new Set([...late, ...left])], rewrittenBytes };
+    const kept = await keptCopies(this.#context.store, target.partition);
+    return { left: [...new Set([...late, ...left, ...kept])], rewrittenBytes };
   }
 
   /** Does not wait long for an index that has to be built. */

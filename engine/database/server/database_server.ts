@@ -6,6 +6,7 @@ import { ignore } from "../../io/async/wait.ts";
 import type { Call, Services } from "../../server/kafka/call.ts";
 import type { DatabaseService } from "../../server/kafka/database_service.ts";
 import { ALTER_TOPIC, DELETE_TOPIC } from "../../server/security/needs.ts";
+import { Erasures } from "../../storage/erasure/erasures.ts";
 import { ensureErasureId } from "../erasure/erasure_id.ts";
 import type { PurgeOutcome } from "../erasure/purge.ts";
 import type { OwnedPartition } from "../owned_partition.ts";
@@ -22,6 +23,7 @@ import { WriteCall } from "./write_call.ts";
 type Service = DatabaseService<Call>;
 
 const UPKEEP_WAIT_MS = 1_000;
+const INDEX_WAIT_MS = 10_000;
 
 /** Serves the key indexes and the conditions of a broker's store to other processes. */
 export class DatabaseServer implements Service {
@@ -72,6 +74,17 @@ export class DatabaseServer implements Service {
 
   readonly countKeys: Service["countKeys"] = async (partition, prefix) =>
     countKeys(await this.#served, partition, prefix);
+
+  readonly pendingErasures: Service["pendingErasures"] = async (partition) => {
+    const { engine } = await this.#served;
+    const topic = engine.image.topicById(partition.topicId);
+    if (topic === undefined) throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_ID, `${partition.topic} was deleted`);
+    const [target, end] = [await engine.openReplica(topic, partition), partition.lastStableOffset];
+    const asked = Promise.resolve(target.withIndex((index) => index.erasures(0, Infinity, end)));
+    const page = await this.#lifetime.within(INDEX_WAIT_MS, asked);
+    if (page !== undefined) return new Erasures(page.notes);
+    throw new KafkaError(ErrorCode.REQUEST_TIMED_OUT, "the replica is still building its key index");
+  };
 
   stop(): void {
     this.#lifetime.stop();

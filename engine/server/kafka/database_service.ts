@@ -5,6 +5,7 @@ import type {
   maintainPartitionResponse,
 } from "../../core/wire/api/1006_maintain_partition.ts";
 import type { InputOf, ValueOf } from "../../core/wire/schema.ts";
+import type { Erasures } from "../../storage/erasure/erasures.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
 
 type Handler<Request, Response, Call> = (
@@ -19,6 +20,8 @@ export interface DatabaseService<Call> {
   readonly maintain: Handler<typeof maintainPartitionRequest, typeof maintainPartitionResponse, Call>;
   /** For job queues: how many keys begin with an ASCII prefix. It takes turns, and rejects with KafkaError. */
   countKeys(partition: Partition, prefix: string): Promise<number>;
+  /** Those that this replica has not purged. Rejects with KafkaError, also while its key index is being built. */
+  pendingErasures(partition: Partition): Promise<Erasures>;
   /** Ends the waits of requests. */
   stop(): void;
   /** After the last response. */

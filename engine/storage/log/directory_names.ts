@@ -81,6 +81,13 @@ export function suffixedDirectoryName(
   return name;
 }
 
+/** Whether the directory holds a replica of the topic that is stray, or not deleted yet. Its name may be cut short. */
+export function isSetAsideFrom(name: string, topic: string): boolean {
+  const parsed = parsePartitionDirectory(name);
+  if (parsed?.kind !== "stray" && parsed?.kind !== "delete") return false;
+  return parsed.topic === topic || (name.length === NAME_BYTES_MAX && topic.startsWith(parsed.topic));
+}
+
 /** Null: not the name of a partition's directory, which at start means: refuse the data directory. */
 export function parsePartitionDirectory(name: string): PartitionDirectoryName | null {
   const suffixed = endsWithDigit(name) ? null : SUFFIXED.exec(name);

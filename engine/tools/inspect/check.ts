@@ -80,6 +80,7 @@ export interface CheckOptions {
   readonly isTiered?: (topic: string) => boolean;
   /** A follower copies its leader's gaps, and a kill may precede the cleaner's checkpoint. */
   readonly mayBeCompacted?: (topic: string) => boolean;
+  readonly mayBePurged?: (topic: string) => boolean;
   /** Up to where the Raft log in this directory is known to be fsynced. Absent: all of it. */
   readonly fsyncedOffsetOf?: (dir: string) => number;
   /** A ZooKeeper server may have a metadata log of an earlier release, which no start recovers. */
@@ -277,6 +278,7 @@ class DirectoryChecker {
       isTiered: this.#options.isTiered?.(topic) === true,
       mayHaveGaps: checkpoints.cleaned.get(topic, partition) !== undefined ||
         (this.#mayLag && this.#options.mayBeCompacted?.(topic) === true),
+      mayBePurged: this.#options.mayBePurged?.(topic) === true,
       epochsMayLag: this.#options.isOfCluster === true,
       // Coordinators write their own logs, and number nothing there.
       checkSequences: !topic.startsWith("__"),

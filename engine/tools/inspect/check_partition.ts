@@ -41,6 +41,8 @@ export interface PartitionCheck {
   readonly mayLoseSegments: boolean;
   /** The log was compacted: batches and offsets may be missing between others. */
   readonly mayHaveGaps: boolean;
+  /** A batch may lack erased records, but it keeps its offsets. */
+  readonly mayBePurged?: boolean;
   /** Unless the stop was clean, its last epochs stand in its batches only. */
   readonly epochsMayLag: boolean;
   /** Even after a clean stop: Kafka 4.4 does not trim the last indexes of the metadata log. */
@@ -98,9 +100,9 @@ class PartitionChecker {
     this.#readSnapshots();
     const firstBase = this.#bases[0];
     if (firstBase === undefined) return null;
-    const { mayHaveGaps } = this.#check;
+    const { mayBePurged = false, mayHaveGaps } = this.#check;
     const start = this.#logStart(firstBase);
-    this.#continuity = new LogContinuity({ epochs: this.#epochs, mayHaveGaps, logStart: start });
+    this.#continuity = new LogContinuity({ epochs: this.#epochs, mayBePurged, mayHaveGaps, logStart: start });
     let end = firstBase;
     let before: Offset | null = null;
     for (const [index, base] of this.#bases.entries()) {

@@ -47,6 +47,7 @@ export class LogContinuity {
   #lateStart: number | null = null;
   #epochs: readonly EpochLine[] | null;
   readonly #mayHaveGaps: boolean;
+  readonly #mayBePurged: boolean;
   #logStart: Offset;
   readonly #producers = new Map<number, SeenProducer>();
   /** By producer id: the offset after its last marker. */
@@ -60,10 +61,12 @@ export class LogContinuity {
   constructor(options: {
     readonly epochs: readonly EpochLine[] | null;
     readonly mayHaveGaps: boolean;
+    readonly mayBePurged?: boolean;
     readonly logStart: Offset;
   }) {
     this.#epochs = options.epochs;
     this.#mayHaveGaps = options.mayHaveGaps;
+    this.#mayBePurged = options.mayBePurged === true;
     this.#logStart = options.logStart;
   }
 
@@ -109,7 +112,7 @@ export class LogContinuity {
     if (expected === null || baseOffset === expected || baseOffset === this.#otherExpected) {
       this.#otherExpected = null;
       this.#expected = next;
-      if (isDense || this.#mayHaveGaps) return null;
+      if (isDense || this.#mayHaveGaps || this.#mayBePurged) return null;
       return `${recordsCount} records for ${lastOffsetDelta + 1} offsets in a log that was never compacted`;
     }
     if (baseOffset > expected && this.#mayHaveGaps) {

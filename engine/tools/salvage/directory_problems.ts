@@ -1,3 +1,4 @@
+import { erasureIdOf } from "../../cluster/metadata/configs/topic_configs.ts";
 import { isTiered } from "../../cluster/metadata/configs/tiered_topics.ts";
 import type { Disk } from "../../io/disk.ts";
 import { META_PROPERTIES_FILE, parseMetaProperties } from "../../storage/directory/meta_properties.ts";
@@ -33,6 +34,7 @@ export function directoryProblems(
     ...options,
     isTiered: (topic) => topics.isTiered(topic),
     mayBeCompacted: (topic) => topics.mayBeCompacted(topic),
+    mayBePurged: (topic) => topics.mayBePurged(topic),
     fsyncedOffsetOf: (folder) => readCommitMark(disk, folder),
     isMetadataUnused: meta.ok && meta.value.clusterId === ENSEMBLE_ID,
     isOfCluster: topics.areOfCluster,
@@ -85,6 +87,12 @@ class TopicIds {
       const policy = own ?? image.configs(ConfigResourceType.BROKER, `${broker}`).get("log.cleanup.policy");
       return policy?.includes("compact") === true;
     });
+  }
+
+  /** Also true for a topic that is missing from this node's metadata. */
+  mayBePurged(topic: string): boolean {
+    const id = this.#image?.topic(topic)?.id;
+    return id === undefined || erasureIdOf(this.#image!, id) !== null;
   }
 
   /** Reloads the metadata on a miss, because a running broker may have just created the topic. */

@@ -6,6 +6,7 @@ import { Codec } from "../../../engine/core/model/compression.ts";
 import type { LeaderEpoch, Offset } from "../../../engine/core/model/offsets.ts";
 import { TRANSACTIONAL_BIT, stampBatch } from "../../../engine/core/model/record_batch.ts";
 import type { ConfigValues } from "../../../engine/database/options.ts";
+import { connect } from "../../../engine/embed/index.ts";
 import { SystemClock } from "../../../engine/io/clock.ts";
 import { comparePartition } from "../../../engine/tools/client/compare/compare_partition.ts";
 import type { PartitionComparison } from "../../../engine/tools/client/compare/compare_partition.ts";
@@ -81,6 +82,17 @@ function compare(meanwhile?: () => Promise<void>): Promise<PartitionComparison> 
   const [replicas, { topicId }] = [nodes.map((_, index) => index + 1), nodes[0]!.partition("t")];
   return comparePartition({ topic: "t", topicId, partition: 0, replicas, isr: [1] }, client, clock, () => {});
 }
+
+test("an erasure hides only its own records from the comparison", async () => {
+  for (const last of ["b=1", "b=2"]) {
+    const node = await replica(batches(`a=${last.at(-1)} ${last}`));
+    await using db = await connect(`kafka://${node.brokers[0]}`);
+    await (await db.topic("t")).erase("a");
+  }
+  const ofBoth = { groups: [[1], [2]], missing: [] };
+  // Each of these brokers has its own erasure ID, so the erasure records differ too.
+  expect((await compare()).differences).toEqual([{ firstOffset: 1, lastOffset: 2, offsetCount: 2, ...ofBoth }]);
+});
 
 test("each way of differing is named, with its offsets and the replicas that agree", async () => {
   await replica(batches("a=1 b=X c=X d=1 e=1 f=1 g=1"));

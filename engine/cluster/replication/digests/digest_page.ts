@@ -4,7 +4,11 @@ import type { Codecs } from "../../../core/model/compression.ts";
 import type { Offset } from "../../../core/model/offsets.ts";
 import * as batch from "../../../core/model/record_batch.ts";
 import { readRecords } from "../../../core/model/records.ts";
+import type { StoredRecord } from "../../../core/model/records.ts";
 import type { RecordDigest } from "../../../core/wire/api/1001_replica_digests.ts";
+import { latin1Of } from "../../../io/text_bytes.ts";
+import { isErasureRecord, noteOf, purgedRecord } from "../../../storage/erasure/erasure_record.ts";
+import type { Erasures } from "../../../storage/erasure/erasures.ts";
 import type { LogView } from "../../../storage/log/log_view.ts";
 import type { AbortedTransaction } from "../../../storage/segment/txn_index.ts";
 import { DECOMPRESSED_BYTES_MAX, localBatches } from "./local_batches.ts";
@@ -34,7 +38,8 @@ export async function digestBatches(scan: LogScan): Promise<DigestPage> {
   return { nextOffset, digest: combinedDigest(digests), records: [] };
 }
 
-export async function digestRecords(scan: LogScan): Promise<DigestPage> {
+/** Each replica purges by itself, so the records count as they will be once `erasures` are purged. */
+export async function digestRecords(scan: LogScan, erasures: Erasures | null = null): Promise<DigestPage> {
   const { codecs, from, log, to, turn } = scan;
   const records: RecordDigest[] = [];
   const pageUpTo = (end: number): DigestPage => ({ nextOffset: Math.min(to, end), digest: NO_DIGEST, records });
@@ -42,9 +47,11 @@ export async function digestRecords(scan: LogScan): Promise<DigestPage> {
   let byteCount = 0;
   for await (const stored of localBatches(scan)) {
     const isAborted = isAbortedBatch(stored);
+    const isControl = (batch.attributesOf(stored, 0) & batch.CONTROL_BIT) !== 0;
     const region = await decompressed(stored, codecs);
     for (const record of readRecords(stored, 0, region)) {
-      if (record.offset >= from && record.offset < to) records.push(recordDigest(stored, record, isAborted));
+      const kept = erasures === null || isControl ? record : afterPurge(record, erasures);
+      if (kept !== null && kept.offset >= from && kept.offset < to) records.push(recordDigest(stored, kept, isAborted));
       if (records.length === PAGE_DIGESTS_MAX) return pageUpTo(record.offset + 1);
       if (turn.isOver) await turn.next();
     }
@@ -52,6 +59,14 @@ export async function digestRecords(scan: LogScan): Promise<DigestPage> {
     if (byteCount >= PAGE_BYTES_MAX) return pageUpTo(batch.nextOffsetOf(stored, 0));
   }
   return pageUpTo(to);
+}
+
+/** Null if the record is erased. */
+function afterPurge(record: StoredRecord, erasures: Erasures): StoredRecord | null {
+  const { key, offset } = record;
+  const note = isErasureRecord(record) ? noteOf(record, offset) : null;
+  if (note !== null && "key" in note) return { ...record, key: null, headers: purgedRecord(note).headers! };
+  return key !== null && erasures.hides(latin1Of(key, 0, key.length), offset) ? null : record;
 }
 
 /** Takes batches in offset order. A lookup walks the transaction indexes, so one serves many batches. */

@@ -51,5 +51,7 @@ export const replicaDigestsResponse = message({
     nextOffset: int64(),
     digest: int64(),
     records: array({ offset: int64(), digest: int64(), keyDigest: int64(), isRemovable: bool() }),
+    /** The topic has an erasure ID. `records` are as they will be after the replica's next purge. */
+    hasErasures: bool({ tag: 0, default: false }),
   }),
 });

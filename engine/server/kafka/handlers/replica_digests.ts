@@ -1,4 +1,5 @@
 /** ReplicaDigests (1001), version 0: served by leaders and followers, for `millrace cluster compare`. */
+import { erasureIdOf } from "../../../cluster/metadata/configs/topic_configs.ts";
 import { digestBatches, digestRecords } from "../../../cluster/replication/digests/digest_page.ts";
 import { NO_DIGEST } from "../../../cluster/replication/digests/record_digest.ts";
 import { isCompacted } from "../../../core/config/log_config.ts";
@@ -48,9 +49,12 @@ async function handle(request: Request, call: Call): Promise<Response> {
 
 async function digestsOf(request: Request, services: Services): Promise<Response> {
   const { clock, codecs, store } = services;
-  const { highWatermark, log } = intactReplica(request, services);
+  const replica = intactReplica(request, services);
+  const { highWatermark, log } = replica;
   const scan = { log, codecs, turn: new Turn(clock), from: request.from, to: Math.min(request.to, highWatermark) };
-  const page = await (request.perRecord ? digestRecords(scan) : digestBatches(scan));
+  const hasErasures = erasureIdOf(store.image, request.topicId) !== null;
+  const erasures = hasErasures && request.perRecord ? await services.database.pendingErasures(replica) : null;
+  const page = await (request.perRecord ? digestRecords(scan, erasures) : digestBatches(scan));
   // The state after the scan accounts for whatever retention, compaction or the scrub did during it.
   const after = intactReplica(request, services);
   if (after.log !== log) return refusal(ErrorCode.NOT_LEADER_OR_FOLLOWER, "the replica was truncated or moved");
@@ -60,6 +64,7 @@ async function digestsOf(request: Request, services: Services): Promise<Response
     localStartOffset: log.localStartOffset,
     highWatermark: after.highWatermark,
     isCompacted: isCompacted(log.config) || store.wasCompacted(log),
+    hasErasures,
     ...page,
   };
 }

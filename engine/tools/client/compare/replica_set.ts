@@ -60,6 +60,10 @@ export class ReplicaSet {
       await sleep(this.#clock, pauseMs);
       states = await this.#ask(0, 0, false);
     }
+    for (const { broker, highWatermark } of states.some(({ hasErasures }) => hasErasures) ? states : []) {
+      if (highWatermark < end)
+        this.#drop(broker, "the replica lags, and may lack erasures that the others have purged");
+    }
     return end;
   }
 

@@ -5,7 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Kafka as Client, Partitioners, logLevel } from "kafkajs";
 import { openDatabase } from "../../../../engine/embed/index.ts";
-import { Kafka, whyNoKafka } from "../../../support/kafka/kafka.ts";
+import { filesWith } from "../../../support/connection/holders.ts";
+import { Kafka, TOOLS, kafkaTool, whyNoKafka } from "../../../support/kafka/kafka.ts";
 import { Program } from "../../../support/programs/process.ts";
 import { until } from "../../../support/programs/until.ts";
 
@@ -72,6 +73,43 @@ test.skipIf(whyNoKafka() !== null)(
     expect(latest.value).toBe(3);
     await db.atomic().append(totals, { key: "sum", value: 4 }, { ifLastOffset: latest.offset }).commit();
     expect(await Array.fromAsync(totals.read({ key: "sum" }), ({ value }) => value)).toEqual([1, 2, 3, 4]);
+  },
+  TIMEOUT_MS,
+);
+
+test.skipIf(whyNoKafka() !== null)(
+  "Kafka opens a purged directory, and its consumer reads the records that are left",
+  async () => {
+    const dataDir = join(root, "purged");
+    {
+      await using db = await openDatabase(dataDir);
+      const topic = await db.topic("streams", { config: { "compression.type": "gzip" } });
+      for (const keys of [["secret"], ["secret", "a", "secret"], ["secret"], ["secret"], ["a", "secret"], ["secret"]]) {
+        await topic.append(keys.map((key) => ({ key, value: 1 })));
+      }
+      await topic.erase("secret");
+      expect((await topic.purge()).left).toEqual([]);
+      await topic.append({ key: "a", value: 2 });
+    }
+    expect(filesWith(dataDir, "secret")).toEqual([]);
+    // Without it, Kafka recovers every segment.
+    rmSync(join(dataDir, ".kafka_cleanshutdown"), { force: true });
+    rmSync(join(dataDir, "recovery-point-offset-checkpoint"), { force: true });
+
+    const kafka = await Kafka.start({ dataDir });
+    const flags = [
+      "--bootstrap-server",
+      kafka.address,
+      "--topic",
+      "streams",
+      "--from-beginning",
+      "--max-messages",
+      "4",
+    ];
+    const { stdout } = await kafkaTool(TOOLS.consoleConsumer, flags);
+    expect(stdout.trim().split("\n")).toEqual(["1", "1", "null", "2"]);
+    await kafka.stop();
+    expect(kafka.complaints([])).toEqual([]);
   },
   TIMEOUT_MS,
 );

@@ -1,0 +1,86 @@
+/** What compares, repairs, checks and copies logs, on purged ones. */
+import { expect, test } from "bun:test";
+import { closeSync, mkdirSync, openSync, readFileSync, rmSync, writeSync } from "node:fs";
+import { join } from "node:path";
+import { connect, openDatabase } from "../../../../engine/embed/index.ts";
+import { command, newPaths } from "../../../support/backup/world.ts";
+import { millrace, printed } from "../../../support/cli/harness.ts";
+import { recordsOf, valuesOf } from "../../../support/connection/erasure_contract.ts";
+import { filesWith } from "../../../support/connection/holders.ts";
+import { nodesIn } from "../../../support/connection/places.ts";
+import { until } from "../../../support/programs/until.ts";
+
+const path = newPaths();
+
+test("a restore keeps a pending erasure in force, and only the backups from before the purge have the bytes", async () => {
+  const [dir, backups, pending, purged] = [path(), path(), path(), path()];
+  await using db = await openDatabase(dir);
+  const topic = await db.topic<unknown>("t");
+  await topic.append(recordsOf("secret=1", "b=1"));
+  await topic.append(recordsOf("secret=2"));
+  await topic.erase("secret");
+  await command("backup", dir, backups);
+  expect((await topic.purge()).left).toEqual([]);
+  await command("backup", dir, backups);
+  await command("restore", backups, pending, "--backup", 1);
+  await command("restore", backups, purged);
+  expect(filesWith(purged, "secret")).toEqual([]);
+  for (const restored of [pending, purged]) {
+    await using copy = await openDatabase(restored);
+    const same = await copy.topic<unknown>("t");
+    expect(await valuesOf(same)).toEqual(["b=1"]);
+    expect((await same.purge()).left).toEqual([]);
+    expect(filesWith(restored, "secret")).toEqual([]);
+  }
+  expect(await command("check", purged)).not.toMatch(/warning:|error:/);
+  expect(await printed(["dump", join(purged, "t-0", `${"0".repeat(20)}.log`)])).toContain("count: 0");
+  expect(filesWith(backups, "secret")).not.toEqual([]);
+  await command("backup", dir, backups, "--keep", 1);
+  expect(filesWith(backups, "secret")).toEqual([]);
+});
+
+test("a purge names a folder that is set aside, and has nothing more to do because of it", async () => {
+  const dir = path();
+  await using db = await openDatabase(dir);
+  const [topic, other] = [await db.topic<unknown>("t"), await db.topic<unknown>("t-0")];
+  const stray = join(dir, `t-0.${"a".repeat(32)}-stray`);
+  mkdirSync(stray);
+  for (const each of [topic, other]) await each.append(recordsOf("a=1")).then(() => each.erase("a"));
+  expect((await other.purge()).left).toEqual([]);
+  const left = [expect.objectContaining({ partition: 0, reason: expect.stringContaining(stray) })];
+  expect((await topic.purge()).left).toEqual(left);
+  expect(await topic.purge()).toEqual({ left, rewrittenBytes: 0 });
+  rmSync(stray, { recursive: true });
+  expect((await topic.purge()).left).toEqual([]);
+});
+
+test("replicas that are purged differently are equal, and a repair that brings records back leads to a purge", async () => {
+  await using place = await nodesIn(2, { "log.scrub.interval.ms": "200" });
+  const { dir, kit, target } = place;
+  await using db = await connect(target);
+  const topic = await db.topic<unknown>("t", { config: { "min.insync.replicas": "1" } });
+  await topic.append(recordsOf("secret=1", "kept=1"));
+  await topic.append(recordsOf("secret=2"));
+  await topic.append(Array.from({ length: 20_000 }, (_, at) => ({ key: `saves the index ${at}`, value: 0 })));
+  await topic.erase("secret");
+  await topic.erase({ prefix: "sec" });
+  await kit.stopBroker(2);
+  expect((await topic.purge()).left.map(({ nodeId }) => nodeId)).toEqual([2]);
+  await kit.startBroker(2);
+  const compare = () => millrace(["cluster", "compare", "-b", kit.bootstrapServers]);
+  expect(await compare()).toMatchObject({ code: 0 });
+
+  const logs = (text: string) => filesWith(dir, text).filter((name) => name.endsWith(".log"));
+  const purged = join(
+    dir,
+    logs("kept=1").find((name) => !logs("secret").includes(name))!,
+  );
+  const fd = openSync(purged, "r+");
+  writeSync(fd, "X", readFileSync(purged).indexOf("kept=1"));
+  closeSync(fd);
+  await until("the repair", () => readFileSync(purged).includes("secret=1"));
+  expect(await valuesOf(topic, { limit: 1 })).toEqual(["kept=1"]);
+  expect((await topic.purge()).left).toEqual([]);
+  expect(filesWith(dir, "secret")).toEqual([]);
+  expect(await compare()).toMatchObject({ code: 0 });
+}, 60_000);
