@@ -18,6 +18,7 @@ const COMMANDS: Commands = {
     (await import("../tools/admin/security/delegation_tokens.ts")).delegationTokensCommand,
   "get-offsets": async () => (await import("../tools/admin/records/get_offsets.ts")).getOffsetsCommand,
   "delete-records": async () => (await import("../tools/admin/records/delete_records.ts")).deleteRecordsCommand,
+  erase: async () => (await import("../tools/admin/records/erase.ts")).eraseCommand,
   transactions: async () => (await import("../tools/admin/transactions.ts")).transactionsCommand,
   "log-dirs": async () => (await import("../tools/admin/cluster/log_dirs.ts")).logDirsCommand,
   reassign: async () => (await import("../tools/admin/replicas/reassign.ts")).reassignCommand,
@@ -41,7 +42,17 @@ const COMMANDS: Commands = {
 
 const HELP_GROUPS: HelpGroups = {
   Servers: ["serve", "format", "zookeeper"],
-  Messaging: ["topics", "produce", "consume", "groups", "queues", "get-offsets", "delete-records", "transactions"],
+  Messaging: [
+    "topics",
+    "produce",
+    "consume",
+    "groups",
+    "queues",
+    "get-offsets",
+    "delete-records",
+    "erase",
+    "transactions",
+  ],
   Cluster: [
     "cluster",
     "configs",

@@ -47,9 +47,10 @@ export function connector(flags: Flags, client: ClientProperties, waitMs: number
     const { security, servers } = (connection ??= scriptConnection(flags, client, warn));
     const clock = new SystemClock();
     const deadline = clock.monotonicMs() + waitMs;
+    const options = { ...security, asksOwnApis: true };
     for (let attempt = 0; ; attempt++) {
       try {
-        return await Cluster.connect(servers, client.get("client.id") ?? "millrace-cli", clock, security);
+        return await Cluster.connect(servers, client.get("client.id") ?? "millrace-cli", clock, options);
       } catch (error) {
         if (!isBrokerDown(error) || clock.monotonicMs() >= deadline) throw error;
         if (attempt === 0) warn(`${error.message}: waiting for the broker`);

@@ -4,7 +4,7 @@ import { DiskFault } from "../../core/model/errors.ts";
 import { KEPT_JOURNAL_PREFIX, isSetAsideFrom, parsePartitionDirectory } from "../../storage/log/directory_names.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
 
-/** One reason for each that may have records of the partition, or of one of its topic that is no longer on this node. */
+/** One reason for each that may have records of the partition, or of one of its topic that has left this node. */
 export async function keptCopies({ directories, image, nodeId }: Store, replica: Partition): Promise<string[]> {
   const isElsewhere = (index: number): boolean =>
     image.topicById(replica.topicId)?.partitions[index]?.replicas.includes(nodeId) !== true;

@@ -2,6 +2,8 @@ import type { Cluster, TopicPlace } from "../../cluster/client/cluster.ts";
 import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
 import { damaged, fetchPartitions } from "./fetch_partitions.ts";
 import type { FetchedRun } from "./fetch_partitions.ts";
+import { isShown } from "./pending_erasures.ts";
+import type { RecentErasures } from "./recent_erasures.ts";
 import { TopicLeaders, saysLeaderMoves } from "./topic_leaders.ts";
 import { recordsOfBatch } from "../../core/model/batch_run.ts";
 import * as batch from "../../core/model/record_batch.ts";
@@ -11,6 +13,7 @@ import { KafkaError } from "../../core/model/errors.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { RecordsError } from "../../core/model/records.ts";
 import type { Crc32c, StoredRecord } from "../../core/model/records.ts";
+import type { Erasures } from "../../storage/erasure/erasures.ts";
 
 /** Records of one partition, in order. To be iterated once; unpacked as they are. */
 export interface FetchedRecords {
@@ -31,6 +34,12 @@ export interface FetchLoopOptions {
   readonly isOver?: () => boolean;
   /** Called when a broker went away; resolves when it is to be asked again. Without: that is the end. */
   readonly onLost?: WaitForBroker;
+  /** With it, erased records, erasure records and companions are left out. */
+  readonly erasures?: RecentErasures;
+}
+
+interface Run extends FetchedRun {
+  readonly erasures: Erasures | null;
 }
 
 /** Resolves after a while. Rejects, with the error that it was given, to give up. */
@@ -89,7 +98,7 @@ export class FetchLoop {
   }
 
   /** One fetch at each leader; null when every partition has been read to its end. */
-  #fetchAll(idleMs: number): Promise<FetchedRun[]> | null {
+  #fetchAll(idleMs: number): Promise<Run[]> | null {
     if (this.#options.isOver?.() === true) return null;
     const waitMs = Math.min(WAIT_MS, this.#options.idleMs - idleMs);
     const byLeader = new Map<number, number[]>();
@@ -107,7 +116,7 @@ export class FetchLoop {
   }
 
   /** Nothing while a leader is missing: the next round asks whoever leads then. */
-  async #fetchFrom(leader: number, partitions: readonly number[], waitMs: number): Promise<FetchedRun[]> {
+  async #fetchFrom(leader: number, partitions: readonly number[], waitMs: number): Promise<Run[]> {
     try {
       return await this.#fetch(leader, partitions, waitMs);
     } catch (error) {
@@ -123,11 +132,13 @@ export class FetchLoop {
     }
   }
 
-  async #fetch(leader: number, partitions: readonly number[], waitMs: number): Promise<FetchedRun[]> {
+  async #fetch(leader: number, partitions: readonly number[], waitMs: number): Promise<Run[]> {
     const client = await this.#cluster.broker(leader);
     const wishes = partitions.map((partition) => ({ topic: this.#topic, partition, from: this.#next.get(partition)! }));
     const options = { ...this.#options, waitMs, partitionBytes: PARTITION_BYTES_MAX };
-    const fetched: FetchedRun[] = [];
+    const pending = await this.#options.erasures?.of(client, wishes);
+    const erasures = new Map(pending?.map((each, at) => [partitions[at]!, each]));
+    const fetched: Run[] = [];
     let moved: KafkaError | null = null;
     for (const run of await fetchPartitions(client, wishes, options)) {
       if (run instanceof KafkaError) {
@@ -135,7 +146,7 @@ export class FetchLoop {
         moved ??= run;
       } else if (run.next > run.from) {
         this.#next.set(run.partition, run.next as Offset);
-        fetched.push(run);
+        fetched.push({ ...run, erasures: erasures.get(run.partition) ?? null });
       }
     }
     if (moved === null) this.#leaders.found();
@@ -144,14 +155,14 @@ export class FetchLoop {
     return fetched;
   }
 
-  *#recordsOf(run: FetchedRun): Generator<StoredRecord, void, undefined> {
+  *#recordsOf(run: Run): Generator<StoredRecord, void, undefined> {
     const { partition, bytes, spans, from } = run;
     const end = this.#options.ends?.get(partition) ?? Number.POSITIVE_INFINITY;
     for (const span of spans) {
       try {
         for (const record of recordsOfBatch(bytes, span, from as Offset, this.#options.codecs)) {
           if (record.offset >= end) return;
-          yield record;
+          if (this.#options.erasures === undefined || isShown(record, run.erasures)) yield record;
         }
       } catch (error) {
         if (!(error instanceof RecordsError || error instanceof CompressionError)) throw error;

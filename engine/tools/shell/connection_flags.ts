@@ -66,7 +66,7 @@ export async function withConnection<Result>(
 }
 
 function connect({ security, servers }: Connection): Promise<Cluster> {
-  return Cluster.connect(servers, "millrace-cli", new SystemClock(), security);
+  return Cluster.connect(servers, "millrace-cli", new SystemClock(), { ...security, asksOwnApis: true });
 }
 
 /** Where the flags lead, and how to get in there. Throws UsageError. */

@@ -85,7 +85,11 @@ export class Link {
 
   #connect(): Promise<Cluster> {
     const { servers, ...options } = this.server;
-    return Cluster.connect(servers, CLIENT_ID, this.#broker.clock, { ...options, answerMsMax: RESPONSE_TIMEOUT_MS });
+    return Cluster.connect(servers, CLIENT_ID, this.#broker.clock, {
+      ...options,
+      answerMsMax: RESPONSE_TIMEOUT_MS,
+      asksOwnApis: true,
+    });
   }
 
   #dialer(): Dialer {

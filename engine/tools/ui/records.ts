@@ -7,6 +7,7 @@ import type { StoredRecord } from "../../core/model/records.ts";
 import { Turn } from "../../io/async/turn.ts";
 import { scans } from "../../io/scans.ts";
 import { fetchBytes } from "../client/fetch_partitions.ts";
+import { pendingErasures, shownRecords } from "../client/pending_erasures.ts";
 import type { Decoding, Part } from "../client/registry/record_codec.ts";
 import type { ApiRequest, Decoding as ShownDecoding, WholeMessage } from "./browser/api.ts";
 import { MessageDecoder } from "./message_decoder.ts";
@@ -14,6 +15,7 @@ import { Refusal } from "./refusal.ts";
 import { topicFor } from "./request_context.ts";
 import type { RequestContext } from "./request_context.ts";
 import { originOf } from "./subjects.ts";
+import { erasureIdOf } from "../../cluster/metadata/configs/topic_configs.ts";
 import { isTiered } from "../../cluster/metadata/configs/tiered_topics.ts";
 
 /** This reader runs inside a broker, so its memory limit is lower than that of a standalone tool. */
@@ -46,6 +48,8 @@ export async function fetchBatches(context: RequestContext, reading: Reading, at
   const client = await context.cluster.broker(topic.partitions[partition].leader);
   const tools = { codecs: context.broker.codecs, crc32c: scans().crc32c, unpackedBytesMax: UNPACKED_BYTES_MAX };
   const options = { ...tools, committedOnly: committed, waitMs: 0, partitionBytes: bytesMax };
+  const mayHaveErasures = erasureIdOf(context.broker.store.image, topic.id) !== null;
+  const erasures = mayHaveErasures ? await pendingErasures(client, { topic, partition, from: offset }) : null;
   const [fetched] = await fetchBytes(client, [{ topic, partition, from: offset }], options);
   if (fetched instanceof Error) throw fetched;
   const { aborted, bytes } = fetched;
@@ -64,7 +68,7 @@ export async function fetchBatches(context: RequestContext, reading: Reading, at
       const compressed = isHidden ? null : packedRecordsOf(bytes, span);
       if (compressed === null) return [];
       const decompressed = await tools.codecs.decompress(compressed.codec, compressed.bytes, UNPACKED_BYTES_MAX);
-      return readRecords(bytes, span.start, decompressed);
+      return shownRecords(readRecords(bytes, span.start, decompressed), erasures);
     };
     return { from: baseOffsetOf(bytes, span.start), to: nextOffsetOf(bytes, span.start), open };
   });

@@ -134,6 +134,7 @@ const REMEDIES: readonly Entry[] = [
 const USAGE_MESSAGES: Readonly<Record<string, readonly string[]>> = {
   "tools/admin/cluster/cluster.ts": ["cluster compare", "[compare"],
   "tools/admin/cluster/cluster_compare.ts": ["select a topic"],
+  "database/erasure/purge.ts": ["see `millrace transactions`"],
   "cluster/client/cluster.ts": ["see `millrace cluster`"],
   "tools/admin/cluster/cluster_remove.ts": ["by their ids", "see `millrace cluster`"],
   "tools/admin/cluster/features.ts": ["write `millrace", "give either"],

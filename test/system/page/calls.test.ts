@@ -8,6 +8,7 @@ import {
   shareGroupHeartbeatRequest,
   shareGroupHeartbeatResponse,
 } from "../../../engine/core/wire/api/76_share_group_heartbeat.ts";
+import { connect } from "../../../engine/embed/index.ts";
 import { Program, freePort, run } from "../../support/programs/process.ts";
 import { ask, eventually } from "../../support/node/nodes.ts";
 import { FROM_SOURCES, LIST, QUERY, QUICK_GROUPS, WAIT_MS, settings, startSite } from "../../support/page/site.ts";
@@ -46,6 +47,17 @@ afterAll(async () => {
 describe("messages", () => {
   const keys = async (...walk: Parameters<Site["walk"]>) =>
     (await site.walk(...walk)).map(({ key }) => Number(key!.text));
+
+  test("erased ones, erasure records and companions are left out before their purge", async () => {
+    await using db = await connect(`kafka://${site.broker}`);
+    const topic = await db.topic("erased");
+    await topic.append([1, 2, 3].map((value) => ({ key: String(value), value })));
+    await topic.closeStream("1");
+    await topic.erase("2");
+    expect(await keys("erased")).toEqual([3, 1]);
+    expect(await keys("erased", { start: "oldest", text: "2" })).toEqual([]);
+    await db.deleteTopic("erased");
+  });
 
   test("each comes once and in the order of time, wherever one starts", async () => {
     expect(await keys("events")).toEqual(range(900).reverse());
