@@ -1,9 +1,8 @@
+import type { Client } from "../../cluster/client/client.ts";
 import type { Cluster, TopicPlace } from "../../cluster/client/cluster.ts";
 import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
 import { damaged, fetchPartitions } from "./fetch_partitions.ts";
 import type { FetchedRun } from "./fetch_partitions.ts";
-import { isShown } from "./pending_erasures.ts";
-import type { RecentErasures } from "./recent_erasures.ts";
 import { TopicLeaders, saysLeaderMoves } from "./topic_leaders.ts";
 import { recordsOfBatch } from "../../core/model/batch_run.ts";
 import * as batch from "../../core/model/record_batch.ts";
@@ -13,7 +12,6 @@ import { KafkaError } from "../../core/model/errors.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { RecordsError } from "../../core/model/records.ts";
 import type { Crc32c, StoredRecord } from "../../core/model/records.ts";
-import type { Erasures } from "../../storage/erasure/erasures.ts";
 
 /** Records of one partition, in order. To be iterated once; unpacked as they are. */
 export interface FetchedRecords {
@@ -34,12 +32,16 @@ export interface FetchLoopOptions {
   readonly isOver?: () => boolean;
   /** Called when a broker went away; resolves when it is to be asked again. Without: that is the end. */
   readonly onLost?: WaitForBroker;
-  /** With it, erased records, erasure records and companions are left out. */
-  readonly erasures?: RecentErasures;
+  /** Asked before each fetch, for each of its partitions. */
+  readonly filters?: (leader: Client, wishes: readonly Wish[]) => Promise<RecordFilter[]>;
 }
 
+type Wish = { readonly topic: TopicPlace; readonly partition: number; readonly from: Offset };
+/** False: the record is left out. */
+type RecordFilter = (record: StoredRecord) => boolean;
+
 interface Run extends FetchedRun {
-  readonly erasures: Erasures | null;
+  readonly isShown: RecordFilter | undefined;
 }
 
 /** Resolves after a while. Rejects, with the error that it was given, to give up. */
@@ -136,8 +138,8 @@ export class FetchLoop {
     const client = await this.#cluster.broker(leader);
     const wishes = partitions.map((partition) => ({ topic: this.#topic, partition, from: this.#next.get(partition)! }));
     const options = { ...this.#options, waitMs, partitionBytes: PARTITION_BYTES_MAX };
-    const pending = await this.#options.erasures?.of(client, wishes);
-    const erasures = new Map(pending?.map((each, at) => [partitions[at]!, each]));
+    const filters = await this.#options.filters?.(client, wishes);
+    const filterOf = new Map(filters?.map((filter, at) => [partitions[at]!, filter]));
     const fetched: Run[] = [];
     let moved: KafkaError | null = null;
     for (const run of await fetchPartitions(client, wishes, options)) {
@@ -146,7 +148,7 @@ export class FetchLoop {
         moved ??= run;
       } else if (run.next > run.from) {
         this.#next.set(run.partition, run.next as Offset);
-        fetched.push({ ...run, erasures: erasures.get(run.partition) ?? null });
+        fetched.push({ ...run, isShown: filterOf.get(run.partition) });
       }
     }
     if (moved === null) this.#leaders.found();
@@ -162,7 +164,7 @@ export class FetchLoop {
       try {
         for (const record of recordsOfBatch(bytes, span, from as Offset, this.#options.codecs)) {
           if (record.offset >= end) return;
-          if (this.#options.erasures === undefined || isShown(record, run.erasures)) yield record;
+          if (run.isShown?.(record) !== false) yield record;
         }
       } catch (error) {
         if (!(error instanceof RecordsError || error instanceof CompressionError)) throw error;

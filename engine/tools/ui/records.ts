@@ -7,7 +7,7 @@ import type { StoredRecord } from "../../core/model/records.ts";
 import { Turn } from "../../io/async/turn.ts";
 import { scans } from "../../io/scans.ts";
 import { fetchBytes } from "../client/fetch_partitions.ts";
-import { pendingErasures, shownRecords } from "../client/pending_erasures.ts";
+import { pendingErasures, shownRecords } from "../../database/erasure/pending_erasures.ts";
 import type { Decoding, Part } from "../client/registry/record_codec.ts";
 import type { ApiRequest, Decoding as ShownDecoding, WholeMessage } from "./browser/api.ts";
 import { MessageDecoder } from "./message_decoder.ts";

@@ -3,7 +3,7 @@ import type { Cluster, TopicPlace } from "../../../cluster/client/cluster.ts";
 import { ConnectionLost } from "../../../cluster/client/connection_lost.ts";
 import { FetchLoop } from "../../client/fetch_loop.ts";
 import type { FetchedRecords, WaitForBroker } from "../../client/fetch_loop.ts";
-import { RecentErasures } from "../../client/recent_erasures.ts";
+import { RecentErasures } from "../../../database/erasure/recent_erasures.ts";
 import { topicToCome } from "../../client/topic_wait.ts";
 import { SystemClock, pause } from "../../../io/clock.ts";
 import { NativeCodecs } from "../../../io/codecs/compression.ts";
@@ -200,7 +200,7 @@ function recordsIn({ ends, starts }: OffsetRange, reading: TopicReading): AsyncI
     committedOnly: isolation(flags),
     idleMs,
     ends: hasEnd(flags) ? ends : null,
-    erasures: new RecentErasures(new SystemClock()),
+    filters: new RecentErasures(new SystemClock()).filters,
     isOver: () => consumption.stopped.aborted,
     ...patience(flags, terminal),
   }).records();

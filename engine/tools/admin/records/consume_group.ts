@@ -4,7 +4,7 @@ import { FetchLoop } from "../../client/fetch_loop.ts";
 import type { FetchedRecords, WaitForBroker } from "../../client/fetch_loop.ts";
 import { GroupMember } from "../../client/group_member.ts";
 import { EARLIEST, LATEST, listOffset } from "../../client/offsets.ts";
-import { RecentErasures } from "../../client/recent_erasures.ts";
+import { RecentErasures } from "../../../database/erasure/recent_erasures.ts";
 import { within } from "../../../io/async/wait.ts";
 import type { Clock } from "../../../io/clock.ts";
 import { SystemClock } from "../../../io/clock.ts";
@@ -140,7 +140,7 @@ export class GroupReading {
       committedOnly: this.#options.committedOnly,
       idleMs: this.#options.idleMs,
       ends: this.#options.exitAtEnd ? ends : null,
-      erasures: new RecentErasures(this.#clock),
+      filters: new RecentErasures(this.#clock).filters,
       isOver: () => member.isReassigned || this.#isStopped,
       ...this.#patience(),
     });

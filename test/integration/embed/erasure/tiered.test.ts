@@ -174,3 +174,17 @@ test(
   },
   TIMEOUT_MS,
 );
+
+test(
+  "without a call, the leader and then its followers purge",
+  async () => {
+    await using place = await tieredTopic(3);
+    const { copies, holders, kit, topic } = place;
+    const values = await fill(topic, 4, [0, 3]);
+    await until("the copies", () => copies().length === 3);
+    await topic.erase(SECRET);
+    await until("the purges", () => kit.clock.advance(10_000).then(() => holders().length === 0));
+    expect(await valuesOf(topic)).toEqual(values);
+  },
+  TIMEOUT_MS,
+);

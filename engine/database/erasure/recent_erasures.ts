@@ -1,7 +1,8 @@
 import type { Client } from "../../cluster/client/client.ts";
+import type { StoredRecord } from "../../core/model/records.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Erasures } from "../../storage/erasure/erasures.ts";
-import { pendingErasures } from "./pending_erasures.ts";
+import { isShown, pendingErasures } from "./pending_erasures.ts";
 import type { ErasureQuery } from "./pending_erasures.ts";
 
 /** A read that is under way learns of an erasure within this time. */
@@ -16,8 +17,12 @@ export class RecentErasures {
     this.#clock = clock;
   }
 
-  /** In the order of the queries. Each replica purges by itself, so a new leader is asked at once. */
-  async of(leader: Client, queries: readonly ErasureQuery[]): Promise<(Erasures | null)[]> {
+  /** For each query, whether a record is to be shown. */
+  readonly filters = async (leader: Client, queries: readonly ErasureQuery[]) =>
+    (await this.#of(leader, queries)).map((erasures) => (record: StoredRecord) => isShown(record, erasures));
+
+  /** Each replica purges by itself, so a new leader is asked at once. */
+  #of(leader: Client, queries: readonly ErasureQuery[]): Promise<(Erasures | null)[]> {
     const atMs = this.#clock.monotonicMs();
     let hasNone = false;
     return Array.fromAsync(queries, async (query) => {
