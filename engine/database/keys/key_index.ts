@@ -267,7 +267,10 @@ export class KeyIndex {
   /** Indexes the records that are committed now. */
   async catchUp(): Promise<void> {
     this.#requireOpen();
+    const { lastStableOffset } = this.#partition;
     await this.#builder.catchUp();
+    // That pass may have begun earlier.
+    if (this.#isOpen && !this.#reaches(lastStableOffset)) await this.#builder.catchUp();
     this.#pending.forgetBelow(this.endOffset);
   }
 

@@ -83,7 +83,7 @@ export class RecordWalk {
     const { bytes } = this.#cursor;
     const at = this.#headersAt;
     if (bytes[at] === 0 || bytes[at + 1] !== 2 * name.length || at + 2 + name.length > this.end) return false;
-    for (let index = 0; index < name.length; index++) if (bytes[at + 2 + index] !== name.charCodeAt(index)) return false;
+    for (let n = 0; n < name.length; n++) if (bytes[at + 2 + n] !== name.charCodeAt(n)) return false;
     return true;
   }
 
