@@ -5,13 +5,22 @@ import { KafkaError } from "../../core/model/errors.ts";
 import { plainBatch, sizeOfRecord } from "../../core/model/records.ts";
 import type { RecordInput } from "../../core/model/records.ts";
 import { scans } from "../../io/scans.ts";
-import { EXPIRY, RENEWAL_SHARE, companionRecord, expiryOf, streamOf } from "../../storage/erasure/companions.ts";
+import {
+  EXPIRY,
+  RENEWAL,
+  companionKey,
+  companionRecord,
+  expiryOf,
+  renewalMsOf,
+  streamOf,
+} from "../../storage/erasure/companions.ts";
 import { erasureRecord } from "../../storage/erasure/erasure_record.ts";
 import { SearchKey, bytesOf } from "../keys/index_part.ts";
 import type { LatestOfKey } from "../keys/index_part.ts";
 import type { IndexState } from "../keys/index_state.ts";
 import type { KeyIndex } from "../keys/key_index.ts";
 import { dueEntriesFrom, dueOfEntry } from "../keys/own_entries.ts";
+import type { RecordLocation } from "../keys/record_location.ts";
 import { askIndex, storedPages } from "../keys/stored_pages.ts";
 import type { OwnedPartition } from "../owned_partition.ts";
 import type { PurgeContext } from "./purge.ts";
@@ -96,16 +105,21 @@ async function planStep(
   const erasure = erasureRecord({ id, key: key.binary });
   if (after === undefined) return { input: erasure, conditions: [[companion, offset]] };
   if (isWrittenElsewhere(store, target, key, expiry.partitions)) return null;
-  const last = await askIndex(() => state.latest(key));
+  const renewals = new SearchKey(bytesOf(companionKey(key.binary, RENEWAL)));
+  const [last, renewal] = await askIndex(() => [state.latest(key), state.latest(renewals)] as const);
   const conditions = [
     [companion, offset],
     [key, last?.offset],
+    [renewals, renewal?.offset],
   ] as const;
-  if (last === null || last.offset < offset) return { input: erasure, conditions };
-  // The writer chooses the timestamp. All that is certain is that it wrote between the expiry and now.
-  const [sinceMs, clockMs] = [at - after, store.environment.expiry.scheduleMs()];
-  const isPlausible = last.timestamp >= sinceMs - RENEWAL_SHARE * after - CLOCK_SLACK_MS && last.timestamp <= clockMs;
-  const renewedMs = Math.max(sinceMs, isPlausible ? last.timestamp : clockMs) + after;
+  const [sinceMs, clockMs] = [at - renewalMsOf(after), store.environment.expiry.scheduleMs()];
+  const endAfter = (write: RecordLocation | null, ms: number): number => {
+    if (write === null || write.offset < offset) return at;
+    // The writer chooses the timestamp. All that is certain is that it wrote between the expiry and now.
+    const isPlausible = write.timestamp >= sinceMs - CLOCK_SLACK_MS && write.timestamp <= clockMs;
+    return Math.max(at, (isPlausible ? write.timestamp : clockMs) + ms);
+  };
+  const renewedMs = Math.max(endAfter(last, after), endAfter(renewal, renewalMsOf(after)));
   const input = renewedMs <= nowMs ? erasure : companionRecord(key.bytes, EXPIRY, { ...expiry, at: renewedMs });
   return { input, conditions };
 }

@@ -1,6 +1,6 @@
 /** Finds a stream's partition, and reads its state there. */
 import type { KeyVersion } from "../../database/key_lookup.ts";
-import { EXPIRY, STATE, expiryOf, isCount } from "../../storage/erasure/companions.ts";
+import { EXPIRY, RENEWAL, STATE, expiryOf, isCount, renewalMsOf } from "../../storage/erasure/companions.ts";
 import type { Target } from "../database/backend.ts";
 import { KeyStream, companionSearch } from "../database/streams/key_stream.ts";
 import type { Companion } from "../database/streams/key_stream.ts";
@@ -22,7 +22,8 @@ export async function loadStream(topic: TopicPartitions, name: StreamName): Prom
   const place = { topic, name, target, end };
   if (name.key === null) {
     const whole = { exists: true, contentType: JSON_TYPE, origin: 0, tail: end };
-    return new StoredStream({ ...place, ...whole, companions: null, state: null, expiry: null, expiresAtMs: Infinity });
+    const ends = { expiry: null, renewalOffset: null, expiresAtMs: Infinity };
+    return new StoredStream({ ...place, ...whole, ...ends, companions: null, state: null });
   }
   const companions = new KeyStream(topic, name.key, target.index);
   // So does the state, so that the tail of a closed stream is final.
@@ -34,8 +35,9 @@ export async function loadStream(topic: TopicPartitions, name: StreamName): Prom
   const origin = exists ? (isCount(stored) ? stored : 0) : target.stableOffset;
   const tail = Math.max(origin, (last?.offset ?? -1) + 1);
   const contentType = exists ? await contentTypeOf(companions, state) : JSON_TYPE;
-  const expiresAtMs = expiryTimeOf(expiry, last);
-  return new StoredStream({ ...place, companions, state, exists, contentType, origin, tail, expiry, expiresAtMs });
+  const renewal = expiry && (await target.locate(companionSearch(companions.key, RENEWAL), false));
+  const ends = { expiry, renewalOffset: renewal?.offset ?? null, expiresAtMs: expiryTimeOf(expiry, last, renewal) };
+  return new StoredStream({ ...place, ...ends, companions, state, exists, contentType, origin, tail });
 }
 
 /** A stream stays where it is when partitions are added, although its key is then routed elsewhere. */
@@ -68,9 +70,12 @@ async function contentTypeOf({ key, target }: KeyStream, state: Companion | null
   return typeof type === "string" && CONTENT_TYPE.test(type) ? type : JSON_TYPE;
 }
 
-function expiryTimeOf(companion: Companion | null, last: KeyVersion | null): number {
+function expiryTimeOf(companion: Companion | null, last: KeyVersion | null, renewal: KeyVersion | null): number {
   const expiry = companion && expiryOf(JSON.stringify(companion.value));
   if (expiry === null) return Infinity;
-  const isMoved = expiry.after !== undefined && last !== null && last.offset > companion!.offset;
-  return isMoved ? Math.max(expiry.at, last.timestamp + expiry.after) : expiry.at;
+  const { after, at } = expiry;
+  if (after === undefined) return at;
+  const endAfter = (write: KeyVersion | null, ms: number): number =>
+    write !== null && write.offset > companion!.offset ? write.timestamp + ms : at;
+  return Math.max(at, endAfter(last, after), endAfter(renewal, renewalMsOf(after)));
 }

@@ -3,7 +3,7 @@ import type { SearchKey } from "../../database/keys/index_part.ts";
 import type { Watch } from "../../database/keys/pending_keys.ts";
 import type { RecordAddress } from "../../database/records.ts";
 import { utf8Of } from "../../io/text_bytes.ts";
-import { EXPIRY, RENEWAL_SHARE, STATE } from "../../storage/erasure/companions.ts";
+import { EXPIRY, RENEWAL, STATE } from "../../storage/erasure/companions.ts";
 import type { Condition, PlacedRecord, StreamChange, Target } from "../database/backend.ts";
 import { companionSearch } from "../database/streams/key_stream.ts";
 import type { Companion, KeyStream } from "../database/streams/key_stream.ts";
@@ -30,6 +30,7 @@ export interface Found {
   /** The offset after its last message. */
   readonly tail: number;
   readonly expiry: Companion | null;
+  readonly renewalOffset: number | null;
   readonly expiresAtMs: number;
 }
 
@@ -136,10 +137,7 @@ export class StoredStream {
     }
     const afterMs = this.expiry !== null && "afterMs" in this.expiry ? this.expiry.afterMs : null;
     const renewedMs = afterMs === null ? this.expiresAtMs : this.#nowMs + afterMs;
-    if (afterMs !== null && values.length === 0) {
-      records.push(companions.planCompanion(EXPIRY, { ...this.#found.expiry!.value, at: renewedMs }));
-      conditions = [...conditions, this.#expiryCondition];
-    }
+    if (afterMs !== null && values.length === 0) records.push(companions.planCompanion(RENEWAL, {}));
     const isPlain = records.length === values.length;
     const addresses = await (isPlain
       ? groups.write(this.target, records, conditions)
@@ -160,11 +158,9 @@ export class StoredStream {
     return (marks.get(name)?.value ?? null) as Value | null;
   }
 
-  /** Starts the TTL again. Unlike a new expiry, that needs no right to delete. */
+  /** Starts the TTL again. The condition keeps the key from coming back after an erasure. */
   async renew(): Promise<void> {
-    const { value } = this.#found.expiry!;
-    const at = (await this.target.leaderTimeMs()) + Math.ceil((1 + RENEWAL_SHARE) * (value["after"] as number));
-    await this.#write([this.#companions.planCompanion(EXPIRY, { ...value, at })], [this.#expiryCondition], null);
+    await this.#write([this.#companions.planCompanion(RENEWAL, {})], [this.#expiryCondition], null);
   }
 
   /** An expired stream is erased only if nothing has renewed it. */
@@ -173,12 +169,8 @@ export class StoredStream {
     if (this.isExpired) {
       const last = await this.target.locate(this.key!, false);
       if ((last?.offset ?? -1) >= this.tail) return;
-      conditions.push(this.#expiryCondition, {
-        topic: null,
-        target: this.target,
-        key: this.key!,
-        expected: last?.offset ?? null,
-      });
+      const isIdle = { topic: null, target: this.target, key: this.key!, expected: last?.offset ?? null };
+      conditions.push(isIdle, this.#expiryCondition, this.#companions.condition(RENEWAL, this.#found.renewalOffset));
     }
     await this.#write(NONE, conditions, planErase(this.topic, this.name.key!, { partition: this.target.index }));
   }

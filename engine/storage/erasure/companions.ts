@@ -16,9 +16,15 @@ export const COMPANION_HEADER = "millrace.companion";
 export const STATE = "stream";
 /** Its latest record is an Expiry. */
 export const EXPIRY = "expiry";
+/** Counts as a write for `after`. It can only postpone an erasure, so unlike an Expiry it needs no right to delete. */
+export const RENEWAL = "renewal";
 
-/** A read over HTTP moves an expiry on by this share of `after` too, so that the next reads need no write. */
-export const RENEWAL_SHARE = 0.05;
+/** A renewal lasts this share longer, so that the next reads over HTTP need no write. */
+const RENEWAL_SHARE = 0.05;
+
+export function renewalMsOf(afterMs: number): number {
+  return Math.ceil((1 + RENEWAL_SHARE) * afterMs);
+}
 
 export interface Expiry {
   /** See ErasureNote. */

@@ -1,12 +1,5 @@
 import { CompanionKey, SearchKey, bytesOf } from "../../../database/keys/index_part.ts";
-import {
-  EXPIRY,
-  STATE,
-  companionKey,
-  companionRecord,
-  expiryOf,
-  objectOf,
-} from "../../../storage/erasure/companions.ts";
+import { STATE, companionKey, companionRecord, objectOf } from "../../../storage/erasure/companions.ts";
 import type { KeyCondition, PlacedRecord, Target } from "../backend.ts";
 import { readRanges } from "../reads/read_ranges.ts";
 import { encodeKey } from "../record_format.ts";
@@ -52,13 +45,6 @@ export class KeyStream {
       Object.assign(value, ...records.map((record) => objectOf(record.value)));
     }
     return { offset: latest.offset, value: { ...value, ...latest.value } };
-  }
-
-  /** A record of the key after `offset` moves `at` to `after` milliseconds behind it. Null if it never expires. */
-  async expiry(): Promise<{ readonly offset: number; readonly at: number; readonly after?: number } | null> {
-    const record = await this.target.latest(companionSearch(this.key, EXPIRY), false);
-    const expiry = record && expiryOf(record.value);
-    return expiry && { ...expiry, offset: record!.offset };
   }
 
   planCompanion(name: string, value: object): PlacedRecord {

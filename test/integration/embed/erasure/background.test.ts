@@ -2,6 +2,7 @@
 import { afterAll, describe, expect, test } from "bun:test";
 import { Kafka, logLevel } from "kafkajs";
 import { openOn } from "../../../../engine/embed/database/database.ts";
+import { streamHandler } from "../../../../engine/embed/index.ts";
 import type { Topic } from "../../../../engine/embed/index.ts";
 import { systemMachine } from "../../../../engine/embed/machine.ts";
 import { testBroker, testDatabase } from "../../../../engine/embed/testing/index.ts";
@@ -12,6 +13,7 @@ import { filesWith } from "../../../support/connection/holders.ts";
 import { nodesIn } from "../../../support/connection/places.ts";
 import { range } from "../../../support/connection/queue_contract.ts";
 import { until } from "../../../support/programs/until.ts";
+import { requestsTo, statusOf } from "../../../support/streams/requests.ts";
 import { newFolder, removeFolders } from "../folders.ts";
 
 afterAll(removeFolders);
@@ -55,6 +57,25 @@ describe.each([
     expect(await valuesOf(topic)).toEqual(["backdated=1", 2]);
     await clock.advance(21 * MINUTE);
     await untilTicking(clock, "all have expired", async () => (await keys()).length === 0);
+  });
+
+  test("a read over HTTP puts off an expiry", async () => {
+    await using kit = await start();
+    const { clock, db } = kit;
+    const http = requestsTo("http://localhost/streams", streamHandler(db, { authorize: () => true }).fetch);
+    for (const key of ["read", "unread"]) await http.put(`t/${key}`, "1", { "stream-ttl": "3600" });
+    const topic = await db.topic("t");
+    const keys = () => Array.fromAsync(topic.keys());
+    await clock.advance(40 * MINUTE);
+    const end = await topic.endOffset();
+    expect(await http.text("t/read")).toBe("[1]");
+    await until("the renewal", async () => (await topic.endOffset()) > end);
+    await clock.advance(21 * MINUTE);
+    await untilTicking(clock, "one has expired", async () => (await keys()).length < 2);
+    await clock.advance(38 * MINUTE);
+    expect([await keys(), await statusOf(http.call("HEAD", "t/read"))]).toEqual([["read"], 200]);
+    await clock.advance(5 * MINUTE);
+    await untilTicking(clock, "both have expired", async () => (await keys()).length === 0);
   });
 
   test("thousands of streams expire at once, and an erased one does not take its successor along", async () => {

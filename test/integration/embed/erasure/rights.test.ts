@@ -25,7 +25,7 @@ import {
   findCoordinatorRequest,
   findCoordinatorResponse,
 } from "../../../../engine/core/wire/api/10_find_coordinator.ts";
-import { connect } from "../../../../engine/embed/index.ts";
+import { connect, streamHandler } from "../../../../engine/embed/index.ts";
 import { testBroker } from "../../../../engine/embed/testing/index.ts";
 import { EXPIRY, STATE, companionRecord } from "../../../../engine/storage/erasure/companions.ts";
 import { erasureRecord } from "../../../../engine/storage/erasure/erasure_record.ts";
@@ -34,6 +34,7 @@ import { portOf, startSecured } from "../../../support/broker/secured.ts";
 import { valuesOf } from "../../../support/connection/erasure_contract.ts";
 import { codeOf } from "../../../support/connection/queue_contract.ts";
 import { until } from "../../../support/programs/until.ts";
+import { requestsTo, statusOf } from "../../../support/streams/requests.ts";
 
 const { INVALID_RECORD, NONE, TOPIC_AUTHORIZATION_FAILED: DENIED } = ErrorCode;
 const KEY = Buffer.from("k");
@@ -209,3 +210,16 @@ function oldMessage(): Uint8Array {
   message.writeUInt32BE(Bun.hash.crc32(message.subarray(16)), 12);
   return message;
 }
+
+test("without Delete, a read renews a TTL, and a stream with a TTL can be closed", async () => {
+  await using world = await secured();
+  await using db = await connect(world.aliceUrl);
+  const [admin, alice] = [world.db, db].map((each) =>
+    requestsTo("http://localhost/streams", streamHandler(each, { authorize: () => true }).fetch),
+  );
+  await admin!.put("t/brief", "1", { "stream-ttl": "3600" });
+  const { log } = world.broker.store.partitions.find("t", 0)!;
+  const end = log.logEndOffset;
+  await until("a renewal", async () => (await alice!.text("t/brief")) === "[1]" && log.logEndOffset > end);
+  expect(await statusOf(alice!.post("t/brief", undefined, { "stream-closed": "true" }))).toBe(204);
+});

@@ -1,5 +1,5 @@
 /** What Millrace adds to the protocol, whose own suite is in test/external/conformance. */
-import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, spyOn, test } from "bun:test";
 import { connect, openDatabase, streamHandler } from "../../../../engine/embed/index.ts";
 import type { Connection } from "../../../../engine/embed/index.ts";
 import {
@@ -181,4 +181,19 @@ describe.each([
     expect((await nextData(events))!.data).toBe(`${"c".repeat(600_000)}d`);
     await events.return();
   });
+});
+
+test("the appends of a tick are one batch, and one to a stream that another handler has closed fails alone", async () => {
+  await using place = newDirectory();
+  await using db = await openDatabase(place.target);
+  const handler = () => requestsTo("http://localhost/streams", streamHandler(db, { authorize: () => true }).fetch);
+  const [one, other, keys] = [handler(), handler(), ["a", "b", "c"]];
+  for (const key of keys) await one.put(`t/${key}`).then(() => one.post(`t/${key}`, "1"));
+  const postAll = (value: string) => Promise.all(keys.map((key) => statusOf(one.post(`t/${key}`, value))));
+  const write = spyOn(sessionOf(db), "write");
+  expect(await postAll("2")).toEqual([204, 204, 204]);
+  expect(write).toHaveBeenCalledTimes(1);
+  await other.post("t/b", undefined, { "stream-closed": "true" });
+  expect(await postAll("3")).toEqual([204, 409, 204]);
+  expect(await Promise.all(keys.map((key) => one.text(`t/${key}`)))).toEqual(["[1,2,3]", "[1,2]", "[1,2,3]"]);
 });
