@@ -168,6 +168,10 @@ export class Store implements MetadataAccess {
     return Math.max(Math.min(known, stableOffset), logStartOffset) as Offset;
   }
 
+  wipeJournals(): Promise<void> {
+    return this.#parts.directory.wipeJournals();
+  }
+
   #prepareMoves(directories: LogDirectories): ReplicaMoves {
     const { metadata, options: { clock, logger, random }, replicaMoved } = this.#parts;
     const { nodeId, partitions } = this;

@@ -109,6 +109,11 @@ export class KeyIndex {
     return andThen(this.#visibleEnd(key), (end) => this.#query(end, (state) => this.#unlessDeleted(state.latest(key))));
   }
 
+  /** The entry of a deleted record stays until a merge. */
+  hasEntry(key: SearchKey): Soon<boolean> {
+    return this.#query(0, (state) => state.latest(key) !== null);
+  }
+
   #visibleEnd(key: SearchKey): Soon<number> {
     const { acknowledgedEnd } = this.#host;
     const { lastStableOffset } = this.#partition;

@@ -8,6 +8,7 @@ import type { DatabaseService } from "../../server/kafka/database_service.ts";
 import { ALTER_TOPIC, DELETE_TOPIC } from "../../server/security/needs.ts";
 import { Erasures } from "../../storage/erasure/erasures.ts";
 import { ensureErasureId } from "../erasure/erasure_id.ts";
+import { purgeFormerReplicas } from "../erasure/kept_copies.ts";
 import type { PurgeOutcome } from "../erasure/purge.ts";
 import type { OwnedPartition } from "../owned_partition.ts";
 import { SharedEngine } from "../shared_engine.ts";
@@ -24,6 +25,7 @@ type Service = DatabaseService<Call>;
 
 const UPKEEP_WAIT_MS = 1_000;
 const INDEX_WAIT_MS = 10_000;
+const DONE = { errorCode: ErrorCode.NONE, left: [], fencedBrokers: [] };
 
 /** Serves the key indexes and the conditions of a broker's store to other processes. */
 export class DatabaseServer implements Service {
@@ -52,23 +54,25 @@ export class DatabaseServer implements Service {
   readonly maintain: Service["maintain"] = async (request, call) => {
     const served = await this.#served;
     try {
+      if (request.upkeep === Upkeep.PURGE_FORMER) {
+        const { store } = served.engine;
+        const left = await purgeFormerReplicas(store, served.topicOf(call, request.topicId, [DELETE_TOPIC]));
+        const fenced = store.image.brokers.values().filter((broker) => broker.fenced);
+        return { ...DONE, left, fencedBrokers: Array.from(fenced, ({ id }) => id) };
+      }
       const isOfErasure = request.upkeep === Upkeep.ALLOW_ERASURE || request.upkeep === Upkeep.PURGE;
       const target = await served.find(call, request, [isOfErasure ? DELETE_TOPIC : ALTER_TOPIC]);
       if (request.upkeep === Upkeep.PURGE) return await this.#purge(served.engine, target, request.offset);
       requireLed(target.partition);
       if (request.upkeep === Upkeep.ALLOW_ERASURE) {
         const [{ machine, store }, { topic: name, topicId: id }] = [served.engine, target.partition];
-        return {
-          errorCode: ErrorCode.NONE,
-          left: [],
-          erasureId: await ensureErasureId(store, { id, name }, machine.random),
-        };
+        return { ...DONE, erasureId: await ensureErasureId(store, { id, name }, machine.random) };
       }
       const done = this.#begin(served.engine, target, request.upkeep).then(() => false);
       const isRunning = await this.#lifetime.within(UPKEEP_WAIT_MS, done, () => true);
-      return { errorCode: ErrorCode.NONE, left: [], isRunning };
+      return { ...DONE, isRunning };
     } catch (error) {
-      return { ...refusalOf(error), left: [] };
+      return { ...DONE, ...refusalOf(error) };
     }
   };
 
@@ -114,9 +118,9 @@ export class DatabaseServer implements Service {
       this.#purges.set(target, (purge = { offset, done }));
     }
     const outcome = await this.#lifetime.within(UPKEEP_WAIT_MS, purge.done);
-    if (outcome === undefined) return { errorCode: ErrorCode.NONE, left: [], isRunning: true };
+    if (outcome === undefined) return { ...DONE, isRunning: true };
     if (this.#purges.get(target) === purge) this.#purges.delete(target);
-    return { errorCode: ErrorCode.NONE, ...outcome };
+    return { ...DONE, ...outcome };
   }
 
   async #begin(engine: SharedEngine, target: OwnedPartition, upkeep: number): Promise<void> {

@@ -7,6 +7,7 @@ import type { FoundRecord, Query, QueryResult } from "../../core/wire/api/1004_k
 import type { Soon } from "../../io/disk.ts";
 import { andThen } from "../../io/file_steps.ts";
 import { utf8Of } from "../../io/text_bytes.ts";
+import { hasDeletedTraces } from "../erasure/deleted_traces.ts";
 import { KeyPrefix, SearchKey, binaryOf, bytesOf } from "../keys/index_part.ts";
 import { latestRecordOf } from "../keys/latest_record.ts";
 import { readKey } from "../keys/read_key.ts";
@@ -63,6 +64,9 @@ export class Queries {
     }
     if (query.kind === QueryKind.ERASURES) return this.#erasures(target, query);
     if (key === null) throw invalid("the query needs a key");
+    if (query.kind === QueryKind.DELETED_TRACES) {
+      return { records: [], isComplete: await hasDeletedTraces(this.#engine.store, target, key) };
+    }
     if (query.kind === QueryKind.LATEST) return { records: [await this.latest(target, key, query.withRecords)] };
     if (query.kind === QueryKind.HISTORY) return this.#history(target, query, key);
     if (query.kind === QueryKind.KEYS) return this.#keys(target, query, key);

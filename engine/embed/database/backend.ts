@@ -110,6 +110,8 @@ export interface Target {
   locate(key: SearchKey, withRecord: boolean): Soon<KeyVersion | null>;
   /** For a write that has its turn: whether the key has any record, once the writes before it are decided. */
   holds(key: SearchKey): Promise<boolean>;
+  /** See deleted_traces.ts. */
+  hasDeletedTraces(key: SearchKey): Promise<boolean>;
   latest(key: SearchKey, wantsText: boolean): Soon<FetchedRecord | null>;
   /** Null if the key no longer exists. `upcoming` are asked for next, the last one first. */
   recordOf(entry: KeyEntry, wantsText: boolean, upcoming: readonly KeyEntry[]): Soon<FetchedRecord | null>;

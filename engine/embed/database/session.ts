@@ -7,9 +7,10 @@ import type { Cancel } from "../../io/clock.ts";
 import type { Soon } from "../../io/disk.ts";
 import { keepingAlive } from "../../io/keep_alive.ts";
 import type { QueueWorker, RecordAddress, SignalOption } from "./api.ts";
-import type { Backend, BackendTopic, PlannedWrite, StreamChange } from "./backend.ts";
+import type { Backend, PlannedWrite } from "./backend.ts";
 import { HeldWrites } from "./held_writes.ts";
 import { rethrowWithRemedy } from "./remedy.ts";
+import { RunningErasures } from "./streams/running_erasures.ts";
 
 export const SIGNAL_OPTION = { signal: null };
 /** A transaction that is abandoned holds up readers until it times out, so it gets some time to end. */
@@ -18,6 +19,7 @@ const BACKGROUND_MS_MAX = 3_000;
 /** The readers and pending operations of one Database handle, which end when it closes. */
 export class Session {
   readonly backend: Backend;
+  readonly erasures: RunningErasures;
   readonly #lifetime: Lifetime;
   readonly #workers = new Set<QueueWorker>();
   readonly #held = new HeldWrites();
@@ -29,6 +31,7 @@ export class Session {
   constructor(backend: Backend) {
     this.backend = backend;
     this.#lifetime = new Lifetime(backend.machine.clock);
+    this.erasures = new RunningErasures(this.#lifetime);
   }
 
   get isClosed(): boolean {
@@ -84,7 +87,7 @@ export class Session {
 
   #submit(write: PlannedWrite, signal: AbortSignal | undefined): Promise<RecordAddress[]> {
     const writing = this.backend.write(write);
-    const written = this.#track(write.changes === undefined ? writing : tellReaders(writing, write.changes));
+    const written = this.#track(write.changes === undefined ? writing : this.erasures.track(writing, write.changes));
     return untilAborted(written, signal, () =>
       this.backend.withdraw?.(write, signal!.reason) ? signal!.reason : new UnknownOutcomeError(signal!.reason),
     );
@@ -143,16 +146,6 @@ export class Session {
   readonly #failed = (error: unknown): never => {
     return rethrowWithRemedy(this.#succeeded(error));
   };
-}
-
-/** This handle's reads that are under way obey its erasures at once. Any other read asks by itself. */
-async function tellReaders<Result>(writing: Promise<Result>, changes: readonly StreamChange[]): Promise<Result> {
-  const result = await writing;
-  const topics = new Set(changes.flatMap(({ action, topic }) => (action.kind === "erase" ? topic : [])));
-  const tell = async ({ all }: BackendTopic) =>
-    Promise.all(all.map(({ erased }) => erased.hasReaders && erased.renew()));
-  await Promise.allSettled(Array.from(topics, tell));
-  return result;
 }
 
 /** Throws the reason of a signal that is already aborted. */

@@ -173,9 +173,10 @@ export class TopicHandle {
 
   purge(options: PurgeOptions = {}): Promise<PurgeResult> {
     const { session, stored } = this.#partitions;
-    const purge = (): Promise<PurgeResult> => {
+    const purge = async (): Promise<PurgeResult> => {
       const { onProgress = ignore } = options;
       if (typeof onProgress !== "function") throw new UsageError("onProgress: give a function");
+      await session.erasures.untilWritten();
       return stored.purge((done) => onProgress({ done, total: stored.all.length }));
     };
     return session.run(purge, options, PURGE_OPTIONS);

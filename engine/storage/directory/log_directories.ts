@@ -265,6 +265,10 @@ export class LogDirectories {
     for (const directory of this.#directories()) yield* directory.problems();
   }
 
+  async wipeJournals(): Promise<void> {
+    for (const directory of this.#directories()) await directory.wipeJournal();
+  }
+
   figures(): DirectoryFigures[] {
     return this.#directories().flatMap((directory) => directory.figures());
   }

@@ -302,6 +302,11 @@ export class LogDirectory {
     this.#scrubber.configure(settings);
   }
 
+  /** Removes the bytes of the entries that no log needs. */
+  async wipeJournal(): Promise<void> {
+    await this.#environment.syncer.wipe?.();
+  }
+
   /** What is wrong with it now. */
   *problems(): Generator<Problem, void, undefined> {
     const { fault } = this.#disk;

@@ -101,6 +101,11 @@ export class DeletedKeys {
     );
   }
 
+  async has(key: Uint8Array): Promise<boolean> {
+    if ((await this.#log.disk.statSoon(this.#path)) === null) return false;
+    return (await this.#noteBelow(this.#log.logStartOffset)).newest.has(nameOf(key));
+  }
+
   /** Whether it is certain that no deleted record from `offset` on had this key, or a key with this prefix. */
   async lacks(key: Uint8Array, isPrefix: boolean, offset: number): Promise<boolean> {
     const { logStartOffset } = this.#log;

@@ -21,6 +21,25 @@ export function describeErasure(name: string, start: () => Promise<QueuePlace & 
     afterEach(() => db.close());
     afterAll(() => place[Symbol.asyncDispose](), 60_000);
 
+    test("a purge follows an erasure that was called before it, also in a partition that has deleted the key", async () => {
+      const topic = await newTopic({ partitions: 3 });
+      const secret = `${topic.name}-deleted`;
+      for (const partition of range(3)) {
+        await topic.append({ key: secret, value: 1 }, { partition });
+        await topic.append({ key: `kept-${partition}`, value: 2 }, { partition });
+        await topic.deleteBefore(1, { partition });
+      }
+      const [, { left }] = await Promise.all([topic.erase(secret), topic.purge()]);
+      expect([left, filesWith(place.dir, secret), await valuesOf(topic)]).toEqual([[], [], [2, 2, 2]]);
+    });
+
+    test("the topics of a queue refuse erasures", async () => {
+      const queue = await db.queue("unerasable");
+      for (const prefix of ["millrace-queue", "millrace-queue-state"]) {
+        expect(await codeOf((await db.topic(`${prefix}.${queue.name}`)).erase("a"))).toBe("USAGE");
+      }
+    });
+
     test("no way of reading finds an erased key, before or after the purge, and it can start anew", async () => {
       const topic = await newTopic();
       await using other = await place.open();
@@ -202,6 +221,7 @@ export function describeErasure(name: string, start: () => Promise<QueuePlace & 
         topic.expire("a", { at: 1, after: 1 }),
         topic.expire("a", { at: new Date(Number.NaN) }),
         topic.expire("a", { after: Infinity }),
+        topic.expire("a", { at: Math.floor(Date.now() / 1_000) + 86_400 }),
         topic.append({ key: "a\0millrace.stream", value: { closed: true } }),
         topic.append({ key: "a", value: null, headers: { "millrace.erase": "{}" } }),
       ];

@@ -18,9 +18,11 @@ test("consume shows nothing that awaits its purge, and a purge says what is left
   ];
   await printed(["topics", ...at, "--create"]);
   await printed(["produce", ...at, "--from-json"], lines.map((line) => `${JSON.stringify(line)}\n`).join(""));
-  const summary = await printed(["erase", ...at, "--key", "secret", "--no-purge", "--json"]);
-  expect(JSON.parse(summary)).toEqual({ topic: "t", erased: true, purged: false, left: [], rewrittenBytes: 0 });
-  await printed(["erase", ...at, "--prefix", "/w==", "--base64", "--no-purge"]);
+  const summary = await printed(["erase", ...at, "--key", "secret", "--key", "Typo", "--no-purge", "--json"]);
+  const unpurged = { purged: false, left: [], rewrittenBytes: 0 };
+  expect(JSON.parse(summary)).toEqual({ topic: "t", erased: true, notFound: ["Typo"], ...unpurged });
+  const prefixes = await printed(["erase", ...at, "--prefix", "/w==", "--prefix", "/g==", "--base64", "--no-purge"]);
+  expect(prefixes).toStartWith('Erased "/w==" from t.\nNo record of t matches "/g==".\n');
   const consume = ["consume", ...at, "--from-beginning", "--exit-at-end"];
   expect(await Promise.all([printed(consume), printed([...consume, "--group", "g"])])).toEqual(["3\n", "3\n"]);
   expect(filesWith(world.dataDir, "secret")).not.toEqual([]);

@@ -38,6 +38,8 @@ export const QueryKind = {
   MISSED_NOTHING: 3,
   /** Up to `count` erasures from `from` on that the leader has not purged. Each is a record whose value is JSON. */
   ERASURES: 4,
+  /** Whether the files may still have `key` although its records are deleted. */
+  DELETED_TRACES: 5,
 } as const;
 
 /** In place of a record's offset. */
@@ -122,7 +124,7 @@ export const keyLookupResponse = message({
         errorCode: int16(),
         errorMessage: string({ default: "" }),
         records: array(record()),
-        /** The query has reached the end of its range, or MISSED_NOTHING is true. */
+        /** The query has reached the end of its range, or the answer to its question is yes. */
         isComplete: bool({ default: false }),
         /** KEYS: the bound that replaces the near end of the range. */
         nextKey: nullableBytes({ default: null }),

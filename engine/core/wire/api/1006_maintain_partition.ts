@@ -17,6 +17,8 @@ export const Upkeep = {
   ALLOW_ERASURE: 4,
   /** On any replica: removes the bytes of what was erased below `offset`. The client repeats it while it runs. */
   PURGE: 5,
+  /** On any broker: looks for what is left of the topic's partitions that it no longer has. */
+  PURGE_FORMER: 6,
 } as const;
 
 export const maintainPartitionRequest = message({
@@ -44,5 +46,7 @@ export const maintainPartitionResponse = message({
     /** PURGE: why some bytes are left. */
     left: array(string()),
     rewrittenBytes: int64({ default: 0 }),
+    /** PURGE_FORMER: the registered brokers that cannot be asked. */
+    fencedBrokers: array(int32()),
   }),
 });

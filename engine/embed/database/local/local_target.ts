@@ -1,5 +1,6 @@
 import { KafkaError } from "../../../core/model/errors.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../../../core/model/offsets.ts";
+import { hasDeletedTraces } from "../../../database/erasure/deleted_traces.ts";
 import type { Engine } from "../../../database/engine.ts";
 import type { KeyVersion } from "../../../database/key_lookup.ts";
 import { KeyPrefix } from "../../../database/keys/index_part.ts";
@@ -91,6 +92,10 @@ export class LocalTarget implements Target, ErasureSource {
 
   async holds(key: SearchKey): Promise<boolean> {
     return (await this.source.withIndex((index) => index.untilSettled(key))) !== null;
+  }
+
+  hasDeletedTraces(key: SearchKey): Promise<boolean> {
+    return hasDeletedTraces(this.#context.owner.store, owned(this.source), key);
   }
 
   latest(key: SearchKey, wantsText: boolean): Soon<FetchedRecord | null> {

@@ -1,4 +1,4 @@
-/** `Topic.purge` on a server. Each replica has its own files, so each is asked. */
+/** `Topic.purge` on a server. Each replica has its own files, and any broker may have had one, so all are asked. */
 import { refuseError } from "../../../cluster/client/coordinators.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
@@ -19,20 +19,27 @@ const LANE = "purges";
 /** A replica that has failed so often is reported. */
 const ATTEMPTS_MAX = 3;
 
+type NodeOutcome = PurgeOutcome & { readonly fencedBrokers?: readonly number[] };
+
+interface Places {
+  readonly brokers: readonly number[];
+  readonly replicas: ReadonlyMap<number, readonly number[]>;
+}
+
 export async function purgeReplicas(
   link: Link,
   topic: BackendTopic,
   onProgress: (partitionsDone: number) => void,
 ): Promise<PurgeResult> {
-  const replicas = await replicasOf(link, topic);
+  const { brokers, replicas } = await placesOf(link, topic);
   const outcomes: PartitionOutcome[] = [];
   /** A node that does not respond is not waited for again in each partition. */
-  const silent = new Map<number, PurgeOutcome>();
+  const silent = new Map<number, NodeOutcome>();
   for (const target of topic.all as readonly RemoteTarget[]) {
     const { highWatermark } = await target.bounds();
     const nodeIds = target.hasErasures ? (replicas.get(target.index) ?? [target.route.nodeId]) : [];
     const purgeOn = async (nodeId: number): Promise<PartitionOutcome> => {
-      const outcome = silent.get(nodeId) ?? (await purgeReplica(link, target, nodeId, highWatermark, silent));
+      const outcome = silent.get(nodeId) ?? (await ask(link, target, nodeId, Upkeep.PURGE, highWatermark, silent));
       return { ...outcome, partition: target.index, nodeId };
     };
     // A follower of a tiered log can only purge after its leader.
@@ -42,38 +49,56 @@ export async function purgeReplicas(
     }
     onProgress(target.index + 1);
   }
+  const first = topic.all[0] as RemoteTarget;
+  const askFormer = async (nodeId: number): Promise<PartitionOutcome & NodeOutcome> => ({
+    ...(await ask(link, first, nodeId, Upkeep.PURGE_FORMER, 0, silent)),
+    partition: null,
+    nodeId,
+  });
+  const former = await Promise.all(brokers.filter((id) => first.hasErasures && !silent.has(id)).map(askFormer));
+  outcomes.push(...former);
+  for (const nodeId of new Set(former.flatMap(({ fencedBrokers }) => fencedBrokers ?? []))) {
+    if (outcomes.some((each) => each.nodeId === nodeId)) continue;
+    const reason = `node ${nodeId} is down, and may have a former replica: start it, or remove it and wipe its disks`;
+    outcomes.push({ left: [reason], rewrittenBytes: 0, partition: null, nodeId });
+  }
   return purgeResultOf(outcomes);
 }
 
-function replicasOf({ operations }: Link, { id, name }: BackendTopic): Promise<Map<number, readonly number[]>> {
+function placesOf({ operations }: Link, { id, name }: BackendTopic): Promise<Places> {
   return operations.run((operation) =>
     operation.callAny(async (client) => {
       const request = { topics: [{ name, topicId: id }], allowAutoTopicCreation: false };
-      const [topic] = (await client.call({ request: metadataRequest, response: metadataResponse }, request)).topics;
-      refuseError(topic!.errorCode, `topic ${name}`);
-      return new Map(topic!.partitions.map(({ partitionIndex, replicaNodes }) => [partitionIndex, replicaNodes]));
+      const { brokers, topics } = await client.call({ request: metadataRequest, response: metadataResponse }, request);
+      const { errorCode, partitions } = topics[0]!;
+      refuseError(errorCode, `topic ${name}`);
+      return {
+        brokers: brokers.map(({ nodeId }) => nodeId),
+        replicas: new Map(partitions.map(({ partitionIndex, replicaNodes }) => [partitionIndex, replicaNodes])),
+      };
     }),
   );
 }
 
-function purgeReplica(
+function ask(
   { cluster, operations }: Link,
   { route }: RemoteTarget,
   nodeId: number,
+  upkeep: number,
   offset: number,
-  silent: Map<number, PurgeOutcome>,
-): Promise<PurgeOutcome> {
+  silent: Map<number, NodeOutcome>,
+): Promise<NodeOutcome> {
   return operations.run(async (operation) => {
-    const ask = async (): Promise<PurgeOutcome> => {
+    const untilDone = async (): Promise<NodeOutcome> => {
       for (; ; operation.progressed()) {
         const client = await operation.during(cluster.broker(nodeId, LANE));
-        const response = await operation.during(sendUpkeep(client, route, "purge", Upkeep.PURGE, offset));
+        const response = await operation.during(sendUpkeep(client, route, "purge", upkeep, offset));
         if (!response.isRunning) return response;
       }
     };
     for (let attempt = 1; ; attempt++) {
       try {
-        return await ask();
+        return await untilDone();
       } catch (error) {
         const errorCode = error instanceof KafkaError ? error.errorCode : null;
         if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED) throw error;

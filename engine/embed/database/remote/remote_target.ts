@@ -155,6 +155,10 @@ export class RemoteTarget implements Target, FetchedPartition, ErasureSource {
     return (await this.locate(key, false)) !== null;
   }
 
+  async hasDeletedTraces(key: SearchKey): Promise<boolean> {
+    return (await this.#lookups.query({ kind: QueryKind.DELETED_TRACES, key: key.bytes })).isComplete;
+  }
+
   latest(key: SearchKey, wantsText: boolean): Promise<FetchedRecord | null> {
     return this.#lookups.latest(key.bytes).then((found) => found.value && recordOf(found, wantsText), asGet);
   }

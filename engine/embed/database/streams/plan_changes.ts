@@ -7,6 +7,13 @@ import { EXPIRY, STATE, companionKey, companionRecord } from "../../../storage/e
 import { erasureRecord } from "../../../storage/erasure/erasure_record.ts";
 import type { PlacedRecord, StreamChange, Target } from "../backend.ts";
 
+const TARGETS = new WeakMap<StreamChange, readonly Target[]>();
+
+/** The partitions that its latest plan has a record for. */
+export function plannedTargetsOf(change: StreamChange): readonly Target[] {
+  return TARGETS.get(change) ?? [];
+}
+
 export async function planChanges(changes: readonly StreamChange[]): Promise<PlacedRecord[]> {
   return (await Promise.all(changes.map(planChange))).flat();
 }
@@ -16,6 +23,7 @@ async function planChange(change: StreamChange): Promise<PlacedRecord[]> {
   // A server also tells of new partitions with it.
   const nowMs = await target.leaderTimeMs();
   const targets = await targetsOf(change);
+  TARGETS.set(change, targets);
   if (action.kind === "expire" && action.after !== undefined && targets.length > 1) {
     throw spreadKey(
       key,
@@ -46,9 +54,12 @@ async function targetsOf(change: StreamChange): Promise<readonly Target[]> {
   if (all.length === 1 || key instanceof KeyPrefix) return all;
   const companions = action.kind === "erase" ? [STATE, EXPIRY, ABORTED] : [STATE, EXPIRY];
   const keys = [key, ...companions.map((name) => new SearchKey(bytesOf(companionKey(key.binary, name))))];
-  const holds = await Promise.all(all.map((each) => Promise.all(keys.map((one) => each.holds(one)))));
+  const needsRecord = async (each: Target): Promise<boolean> =>
+    (await Promise.all(keys.map((one) => each.holds(one)))).includes(true) ||
+    (action.kind === "erase" && each !== routed && each.startOffset > 0 && each.hasDeletedTraces(key));
+  const holds = await Promise.all(all.map(needsRecord));
   if (topic.all.length > all.length) return targetsOf(change);
-  const holders = all.filter((_, at) => holds[at]!.includes(true));
+  const holders = all.filter((_, at) => holds[at]);
   // A write that another process has in flight goes to the routed partition.
   const needsRouted = holders.length === 0 || action.kind !== "expire";
   return needsRouted && !holders.includes(routed) ? [...holders, routed] : holders;

@@ -3,7 +3,7 @@ import type { PurgeResult } from "../api.ts";
 
 /** Of one replica. */
 export interface PartitionOutcome extends PurgeOutcome {
-  readonly partition: number;
+  readonly partition: number | null;
   readonly nodeId: number;
 }
 

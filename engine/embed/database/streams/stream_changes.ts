@@ -1,5 +1,6 @@
 /** Validates the arguments of `erase`, `expire` and `closeStream`. All functions throw UsageError. */
 import { UsageError } from "../../../core/model/errors.ts";
+import { requiredConfigsOf } from "../../../core/model/queue_names.ts";
 import { KeyPrefix, SearchKey } from "../../../database/keys/index_part.ts";
 import { requireKnown } from "../../../database/options.ts";
 import type { Erasable, EraseOptions, ExpireOptions, PartitionOption } from "../api.ts";
@@ -42,6 +43,10 @@ export function planExpire(topic: TopicPartitions, key: string, options: ExpireO
   requireAtMostOne(options, ["at", "after"]);
   requireCount("after", options.after);
   const [{ after, partition }, at] = [options, options.at == null ? undefined : millisecondsOf("at", options.at)];
+  // A time in seconds, or a duration, would erase the stream at once.
+  if (at !== undefined && at < topic.session.backend.machine.clock.wallMs() / 100) {
+    throw new UsageError(`expire: at ${at} is in 1970: give a Date or milliseconds since then, or use { after }`);
+  }
   if ((at ?? after ?? 0) > TIME_MS_MAX) throw new UsageError("expire: that is too far ahead: give { at: null }");
   return changeOf(topic, new SearchKey(bytesOf("the key", key)), partition, { kind: "expire", at, after });
 }
@@ -57,6 +62,10 @@ function changeOf(
   partition: number | undefined,
   action: StreamChange["action"],
 ): StreamChange {
+  const { name } = topic.stored;
+  if (requiredConfigsOf(name).length > 0) {
+    throw new UsageError(`${name} belongs to a job queue, which deletes finished jobs itself: drop the jobs there`);
+  }
   return {
     topic: topic.stored,
     target: topic.ofKey(key.bytes, partition),

@@ -1,5 +1,7 @@
 import { UsageError } from "../../../core/model/errors.ts";
-import type { Erasable, EraseOptions, PurgeResult } from "../../../embed/database/api.ts";
+import { KeyPrefix, SearchKey, prefixEnd } from "../../../database/keys/index_part.ts";
+import type { EraseOptions, PurgeResult } from "../../../embed/database/api.ts";
+import type { Target } from "../../../embed/database/backend.ts";
 import { codecOf } from "../../../embed/database/record_format.ts";
 import { Session } from "../../../embed/database/session.ts";
 import { TopicHandle } from "../../../embed/database/topic.ts";
@@ -12,8 +14,12 @@ import { CONNECTION_FLAGS, existingTopic, withCluster } from "../../shell/connec
 import { Progress } from "../../shell/progress.ts";
 import { connectBackend } from "../library_backend.ts";
 
+const SLOW_MS = 5_000;
+const NO_PURGE: PurgeResult = { left: [], rewrittenBytes: 0 };
+
 interface Erasure {
-  readonly what: Erasable;
+  /** By the text that was typed. */
+  readonly keys: ReadonlyMap<string, SearchKey>;
   readonly options: EraseOptions;
 }
 
@@ -25,8 +31,8 @@ export const eraseCommand: Command = {
   flags: {
     ...CONNECTION_FLAGS,
     topic: { kind: "text", short: "t", value: "NAME", help: "topic" },
-    key: { kind: "text", value: "KEY", help: "erase the records of this key" },
-    prefix: { kind: "text", value: "TEXT", help: "erase those of all keys that begin with it" },
+    key: { kind: "list", value: "KEY", help: "erase the records of this key" },
+    prefix: { kind: "list", value: "TEXT", help: "erase those of all keys that begin with it" },
     base64: { kind: "switch", help: "the key or prefix is binary, in base64" },
     before: { kind: "text", value: "OFFSET", help: "only the records below this offset" },
     partition: { kind: "text", short: "p", value: "N", help: "only in this partition" },
@@ -51,12 +57,7 @@ Examples:
       const session = new Session(backend);
       try {
         const stored = await backend.openTopic(name, { partitionCount: 1, configs: null, verify: ignore });
-        return await erase(
-          new TopicHandle(new TopicPartitions(session, stored), codecOf("bytes")),
-          erasure,
-          flags,
-          terminal,
-        );
+        return await erase(new TopicPartitions(session, stored), erasure, flags, terminal);
       } finally {
         await session.close();
       }
@@ -71,16 +72,19 @@ function erasureOf(flags: Flags): Erasure | null {
     if (other === undefined) return null;
     throw new UsageError(`--purge-only purges the whole topic and erases nothing: leave out --${other}`);
   }
-  const [key, prefix] = [flags.text("key"), flags.text("prefix")];
-  if ((key === undefined) === (prefix === undefined)) throw new UsageError("give either --key or --prefix");
-  const bytes = flags.switch("base64") ? decoded((key ?? prefix)!) : Buffer.from((key ?? prefix)!);
-  // An unset shell variable must not erase a topic.
-  if (prefix !== undefined && bytes.length === 0) {
-    throw new UsageError("an empty --prefix would erase every key: use `millrace delete-records` for that");
-  }
+  const isPrefix = flags.has("prefix");
+  if (flags.has("key") === isPrefix) throw new UsageError("give either --key or --prefix");
+  const keyOf = (text: string): [string, SearchKey] => {
+    // An unset shell variable must not erase a topic.
+    if (isPrefix && text === "") {
+      throw new UsageError("an empty --prefix would erase every key: use `millrace delete-records` for that");
+    }
+    const bytes = flags.switch("base64") ? decoded(text) : Buffer.from(text);
+    return [text, isPrefix ? new KeyPrefix(bytes) : new SearchKey(bytes)];
+  };
   const [before, partition] = [flags.number("before"), flags.number("partition")];
   const options = { ...(before !== undefined && { before }), ...(partition !== undefined && { partition }) };
-  return { what: prefix === undefined ? bytes : { prefix: bytes }, options };
+  return { keys: new Map(flags.list(isPrefix ? "prefix" : "key").map(keyOf)), options };
 }
 
 function decoded(text: string): Uint8Array {
@@ -91,23 +95,54 @@ function decoded(text: string): Uint8Array {
   }
 }
 
-async function erase(topic: TopicHandle, erasure: Erasure | null, flags: Flags, terminal: Terminal): Promise<number> {
+/** A key without a record is erased too, for its deleted and aborted ones. This is for the operator's typos. */
+async function hasRecord(partitions: TopicPartitions, key: SearchKey, { partition }: EraseOptions): Promise<boolean> {
+  const range = { from: key.binary, to: prefixEnd(key.binary), isReverse: false };
+  const query = { range, count: 1, endOffset: 0, withRecords: false, stop: undefined };
+  const has = async (target: Target): Promise<boolean> => {
+    if (!(key instanceof KeyPrefix)) return target.holds(key);
+    const [endOffset] = await partitions.stored.stableEnds([target], undefined, false);
+    const { entries, rest } = await target.keys({ ...query, endOffset: endOffset! });
+    return entries.length > 0 || rest !== null;
+  };
+  const targets = partition === undefined ? partitions.all : [partitions.at(partition)];
+  return (await Promise.all(targets.map(has))).includes(true);
+}
+
+async function erase(
+  place: TopicPartitions,
+  erasure: Erasure | null,
+  flags: Flags,
+  terminal: Terminal,
+): Promise<number> {
+  const topic = new TopicHandle(place, codecOf("bytes"));
   const say = flags.switch("json") ? ignore : (line: string): void => terminal.out(`${line}\n`);
-  if (erasure !== null) {
-    await topic.erase(erasure.what, erasure.options);
-    say(`Erased from ${topic.name}.`);
+  const notFound: string[] = [];
+  for (const [text, key] of erasure?.keys ?? []) {
+    const waiting = "waiting for the key index, or for an open transaction: see `millrace transactions`\n";
+    const cancel = place.session.backend.machine.clock.after(SLOW_MS, () => terminal.error(waiting));
+    try {
+      const isFound = await hasRecord(place, key, erasure!.options);
+      await topic.erase(key instanceof KeyPrefix ? { prefix: key.bytes } : key.bytes, erasure!.options);
+      if (!isFound) notFound.push(text);
+      say(isFound ? `Erased "${text}" from ${topic.name}.` : `No record of ${topic.name} matches "${text}".`);
+    } finally {
+      cancel();
+    }
   }
   const result = flags.switch("no-purge") ? null : await purge(topic, terminal);
   if (flags.switch("json")) {
     const purged = result?.left.length === 0;
-    const summary = { topic: topic.name, erased: erasure !== null, purged, left: [], rewrittenBytes: 0, ...result };
+    const summary = { topic: topic.name, erased: erasure !== null, notFound, purged, ...(result ?? NO_PURGE) };
     terminal.out(`${JSON.stringify(summary)}\n`);
   }
   if (result === null) say("Each replica purges the bytes by itself. Kafka's clients see the records until then.");
   else if (result.left.length === 0) say(`Purged: ${result.rewrittenBytes} bytes were rewritten.`);
   else {
     say("Some bytes are left. Run `millrace erase --purge-only` for this topic once the causes are gone:");
-    for (const { nodeId, partition, reason } of result.left) say(`  partition ${partition}, node ${nodeId}: ${reason}`);
+    for (const { nodeId, partition, reason } of result.left) {
+      say(`  ${partition === null ? "" : `partition ${partition}, `}node ${nodeId}: ${reason}`);
+    }
     return 1;
   }
   return 0;

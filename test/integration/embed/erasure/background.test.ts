@@ -155,3 +155,23 @@ test.each([false, true])("a replica that was away purges when it is back (it lea
   await until("it has purged", async () => (await topic.purge()).left.length === 0);
   expect([KEY, "team/"].flatMap((key) => filesWith(place.dir, key))).toEqual([]);
 });
+
+test("an erasure behind an open transaction resolves only when readers obey it", async () => {
+  await using place = await nodesIn(1);
+  await using db = await place.kit.connect();
+  const topic = await db.topic("t");
+  await topic.append({ key: KEY, value: 1 });
+  const kafka = new Kafka({ brokers: place.kit.brokers, logLevel: logLevel.NOTHING });
+  const producer = kafka.producer({ transactionalId: "x", maxInFlightRequests: 1, idempotent: true });
+  await producer.connect();
+  const transaction = await producer.transaction();
+  await transaction.send({ topic: "t", messages: [{ key: "other", value: "2" }] });
+  const first = topic
+    .erase(KEY)
+    .then(() => Array.fromAsync(topic.follow({ key: KEY, limit: 1 }), ({ value }) => value));
+  await topic.append({ key: KEY, value: "anew" });
+  await topic.append({ key: "other", value: 3 });
+  await transaction.commit();
+  await producer.disconnect();
+  expect(await first).toEqual(["anew"]);
+});

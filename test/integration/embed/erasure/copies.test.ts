@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { closeSync, mkdirSync, openSync, readFileSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
+import { elect } from "../../../../engine/embed/testing/elect.ts";
 import { connect, openDatabase } from "../../../../engine/embed/index.ts";
 import { command, newPaths } from "../../../support/backup/world.ts";
 import { millrace, printed } from "../../../support/cli/harness.ts";
@@ -83,4 +84,25 @@ test("replicas that are purged differently are equal, and a repair that brings r
   expect((await topic.purge()).left).toEqual([]);
   expect(filesWith(dir, "secret")).toEqual([]);
   expect(await compare()).toMatchObject({ code: 0 });
+}, 60_000);
+
+test("a purge names the copy of a former replica, and a node that cannot be asked for one", async () => {
+  await using place = await nodesIn(3, { "log.segment.delete.delay.ms": "3600000" });
+  const { dir, kit, target } = place;
+  await using db = await connect(target);
+  const topic = await db.topic<unknown>("t");
+  await topic.append(recordsOf("secret=1"));
+  const leader = kit.leaderOf("t");
+  const [kept, former] = [1, 2, 3].filter((id) => id !== leader) as [number, number];
+  const port = Number(kit.brokers[0]!.split(":")[1]);
+  await elect({ listener: "PLAINTEXT", host: "127.0.0.1", port }, "t", 0, [leader, kept]);
+  await until("the old replica is set aside", () => filesWith(dir, "secret").some((name) => name.includes("-delete")));
+  await topic.erase("secret");
+  const naming = (text: string) => [{ partition: null, nodeId: former, reason: expect.stringContaining(text) }];
+  expect((await topic.purge()).left).toEqual(naming("-delete"));
+  await kit.stopBroker(former);
+  expect((await topic.purge()).left).toEqual(naming(`node ${former}`));
+  await kit.startBroker(former);
+  await until("a complete purge", async () => (await topic.purge()).left.length === 0);
+  expect(filesWith(dir, "secret")).toEqual([]);
 }, 60_000);

@@ -127,7 +127,7 @@ test("without Delete, no request writes an erasure or an expiry, and Write is en
 
   await using db = await connect(world.aliceUrl);
   const own = await db.topic<unknown>("t");
-  const codes = [own.erase("k"), own.expire("k", { at: 0 }), own.purge()].map(codeOf);
+  const codes = [own.erase("k"), own.expire("k", { after: 0 }), own.purge()].map(codeOf);
   expect(new Set(await Promise.all(codes))).toEqual(new Set(["TOPIC_AUTHORIZATION_FAILED"]));
   await own.append({ key: "k", value: 2 });
   await own.closeStream("k");
