@@ -31,6 +31,7 @@ export interface PlannedMeasurement {
 const KAFKA = "docs/performance/kafka.md";
 const FEATURES = "docs/performance/features.md";
 const EMBEDDED = "docs/performance/embedded.md";
+const STREAMS = "docs/performance/streams.md";
 const DETAILS = "docs/reference/benchmark-results.md";
 const COSTS = "docs/internals/costs.md";
 
@@ -92,6 +93,8 @@ export const PLAN: readonly PlannedMeasurement[] = [
   plan("database", 18, "database --rounds 3", EMBEDDED),
   plan("connect", 8, "connect", "docs/performance/connections.md"),
   plan("queue", 5, "queue", "docs/performance/queues.md"),
+  plan("streams", 6, "streams", STREAMS),
+  plan("erasure", 4, "erasure", STREAMS),
   plan("runtimes", 6, "runtimes", EMBEDDED),
   plan("registry", 3, "registry", "docs/performance/schema-registry.md"),
   plan("zookeeper", 3, "zookeeper", "docs/performance/zookeeper.md"),
