@@ -642,12 +642,14 @@ export interface StreamHandlerOptions {
     readonly origins?: readonly string[];
     /** The host names by which browsers reach this server, besides `localhost` and IP addresses. */
     readonly hosts?: readonly string[];
-    /** The largest request body (default 1 MiB). */
+    /** The largest request body (default 4 MiB). */
     readonly maxBodyBytes?: number;
     /** How many requests can be under way, including live reads (default 10,000). */
     readonly maxRequests?: number;
     /** How many milliseconds a long poll waits (default 7,000). Keep it below the idle timeout of your server. */
     readonly longPollTimeout?: number;
+    /** After how many milliseconds of any other wait a request gets 503 (default 7,000). Keep it below that too. */
+    readonly requestTimeout?: number;
 }
 
 /** What a request asks for. */

@@ -186,7 +186,7 @@ async function serveAs(config: BrokerConfig, run: Run, joinGraceMs = 0): Promise
     }
   } catch (error) {
     serving.stop();
-    await node.stop();
+    await keepingAlive(node.stop());
     throw error;
   }
   if (broker !== null && run.scramUsers !== null) {

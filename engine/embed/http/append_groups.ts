@@ -4,6 +4,7 @@ import { ConflictError } from "../../database/conflict_error.ts";
 import type { RecordAddress } from "../../database/records.ts";
 import type { Condition, PlacedRecord, PlannedWrite, Target } from "../database/backend.ts";
 import type { Session } from "../database/session.ts";
+import type { Deadline } from "./deadline.ts";
 
 /** Well below the default of max.message.bytes, so that a group is one batch. */
 const GROUP_BYTES_MAX = 256 << 10;
@@ -41,9 +42,15 @@ export class AppendGroups {
   }
 
   /** The conditions must not be on keys that such appends write. */
-  write(target: Target, records: readonly PlacedRecord[], conditions: readonly Condition[]): Promise<RecordAddress[]> {
+  write(
+    target: Target,
+    records: readonly PlacedRecord[],
+    conditions: readonly Condition[],
+    deadline: Deadline,
+  ): Promise<RecordAddress[]> {
     const { isLocal, machine } = this.#session.backend;
-    if (!isLocal) return this.#submit(records, conditions);
+    if (!isLocal) return deadline.write(this.#session, { records, conditions, deletions: NONE, saves: NONE });
+    deadline.beginWrite();
     let bytes = 0;
     for (const { input } of records) bytes += input.key!.length + input.value!.length + RECORD_OVERHEAD_BYTES;
     if (this.#groups.size === 0) machine.clock.atEndOfTick(this.#flush);

@@ -3,6 +3,8 @@ import type { Machine } from "../../database/machine.ts";
 import type { Soon } from "../../io/disk.ts";
 import type { StreamAccess, StreamAction } from "./api.ts";
 import { Bodies } from "./bodies.ts";
+import { Deadlines } from "./deadline.ts";
+import type { Deadline } from "./deadline.ts";
 import { LiveReaders } from "./live_readers.ts";
 import { describe, read, reconnectLater } from "./reads.ts";
 import { HttpRefusal, failureOf, refusalOf } from "./reply.ts";
@@ -21,6 +23,7 @@ export interface HandlerSettings {
   readonly maxBodyBytes: number;
   readonly maxRequests: number;
   readonly longPollTimeout: number;
+  readonly requestTimeout: number;
 }
 
 /** Decides who may do what. Its methods throw HttpRefusal. */
@@ -34,7 +37,13 @@ export interface Gatekeeper {
 /** Carries an error of the program's own code past the handler, whose server should see it. */
 export class ProgramError extends Error {}
 
-export const DEFAULT_LIMITS = { maxBodyBytes: 1 << 20, maxRequests: 10_000, longPollTimeout: 7_000 };
+/** The protocol's client sends a batch once it has reached 1 MiB, and its last message and the commas come on top. */
+export const DEFAULT_LIMITS = {
+  maxBodyBytes: 4 << 20,
+  maxRequests: 10_000,
+  longPollTimeout: 7_000,
+  requestTimeout: 7_000,
+};
 const ACTIONS: ReadonlyMap<string, StreamAction> = new Map([
   ["GET", "read"],
   ["HEAD", "read"],
@@ -49,6 +58,7 @@ export class Handler {
   readonly #settings: HandlerSettings;
   readonly #gatekeeper: Gatekeeper;
   readonly #bodies: Bodies;
+  readonly #deadlines: Deadlines;
   readonly #readers: LiveReaders;
   #pendingCount = 0;
   #isClosed = false;
@@ -58,6 +68,7 @@ export class Handler {
     this.#settings = settings;
     this.#gatekeeper = gatekeeper;
     this.#bodies = new Bodies(machine.clock, settings.maxBodyBytes);
+    this.#deadlines = new Deadlines(machine.clock, settings.requestTimeout);
     this.#readers = new LiveReaders(machine, (error) => void this.#refusalOf(error));
   }
 
@@ -69,7 +80,7 @@ export class Handler {
     } catch (error) {
       if (error instanceof ProgramError) throw error.cause;
       const refusal = this.#refusalOf(error);
-      const isPassing = refusal.headers["retry-after"] !== undefined && request.headers.has("last-event-id");
+      const isPassing = refusal.headers["retry-after"] !== undefined && isFromEventSource(request);
       reply = isPassing ? reconnectLater() : refusal.reply;
     } finally {
       this.#pendingCount--;
@@ -85,10 +96,13 @@ export class Handler {
   #route(request: Request): Soon<Reply | Response> {
     const { maxRequests, path: base, site } = this.#settings;
     const { method, url } = request;
+    const deadlines = this.#deadlines;
     if (method === "OPTIONS") return site.preflight();
     site.check(request);
     if (this.#isClosed) throw stopping();
-    if (this.#pendingCount + this.#readers.eventStreamCount > maxRequests) {
+    // Followers stay, so they must leave room for the writes that they wait for.
+    const reserved = method === "GET" && url.includes("live=") ? Math.floor(maxRequests / 10) : 0;
+    if (this.#pendingCount + this.#readers.eventStreamCount > maxRequests - reserved) {
       throw new HttpRefusal(429, "too many requests are under way: retry in a moment");
     }
     // Parsing the whole URL would take a good part of an append's time.
@@ -100,7 +114,7 @@ export class Handler {
       if (path !== "/tokens" || method !== "POST" || gatekeeper.issueToken === undefined) {
         throw new HttpRefusal(404, `write the path of a stream as ${base}TOPIC/KEY`);
       }
-      return this.#bodies.use(request, (body) => gatekeeper.issueToken!(request, body));
+      return this.#bodies.use(request, (body) => deadlines.run(() => gatekeeper.issueToken!(request, body)));
     }
     const [name, action] = [nameOf(path.slice(base.length), query), ACTIONS.get(method)];
     if (action === undefined) throw new HttpRefusal(405, `use one of ${METHODS}`, { allow: METHODS });
@@ -109,24 +123,29 @@ export class Handler {
     }
     const serve = (streams: Streams | Response): Soon<Reply | Response> => {
       if (!(streams instanceof Streams)) return streams;
-      if (method === "HEAD") return describe(streams, name);
-      if (method === "DELETE") return remove(streams, name);
+      if (method === "HEAD") return deadlines.run(() => describe(streams, name));
+      if (method === "DELETE") return deadlines.run((deadline) => remove(streams, name, deadline));
       if (method === "GET") {
-        return read(streams, name, {
-          request,
-          query,
-          readers: this.#readers,
-          longPollMs: this.#settings.longPollTimeout,
-        });
+        const [readers, longPollMs] = [this.#readers, this.#settings.longPollTimeout];
+        return deadlines.run((deadline) =>
+          read(streams, name, { request, query, readers, longPollMs, deadlines, deadline }),
+        );
       }
       if ((request.headers.get("content-encoding") ?? "identity") !== "identity") {
         throw new HttpRefusal(415, "send the body without a Content-Encoding");
       }
-      return this.#bodies.use(request, (body) => (method === "PUT" ? create : append)(streams, name, request, body));
+      const write = method === "PUT" ? create : append;
+      // An upload has its own time limit, and the body counts as held until the work has really ended.
+      const work = (deadline: Deadline): Promise<Reply> =>
+        this.#bodies.use(request, (body) => {
+          deadlines.start(deadline);
+          return write(streams, name, { request, body, deadline });
+        });
+      return deadlines.run(work, true);
     };
     const access = { action, topic: name.topic, key: name.key };
     const admitted = this.#gatekeeper.admit(request, access, tokenIn(request, query));
-    return admitted instanceof Promise ? admitted.then(serve) : serve(admitted);
+    return admitted instanceof Promise ? deadlines.run(() => admitted).then(serve) : serve(admitted);
   }
 
   #refusalOf(error: unknown): HttpRefusal {
@@ -134,6 +153,11 @@ export class Handler {
     if (refusal === null) this.#machine.logger.warn("a request for a stream failed", { reason: describeError(error) });
     return refusal ?? failureOf(error);
   }
+}
+
+/** The protocol's own client sends neither header, and needs the status to back off. */
+function isFromEventSource({ headers, method }: Request): boolean {
+  return method === "GET" && (headers.has("last-event-id") || headers.get("accept") === "text/event-stream");
 }
 
 function stopping(): HttpRefusal {

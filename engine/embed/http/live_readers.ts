@@ -43,17 +43,15 @@ export class LiveReaders {
     return this.#eventStreamCount;
   }
 
-  /** Resolves to `after` itself if nothing has come in time. */
-  async poll(streams: Streams, after: Page, waitMs: number, signal: AbortSignal): Promise<Page> {
+  /** Resolves to `after` itself if nothing has come in time. It ignores `request.signal`, whose use Deno warns of. */
+  async poll(streams: Streams, after: Page, waitMs: number): Promise<Page> {
     const { promise, reject, resolve } = Promise.withResolvers<Page>();
     const end = (): void => resolve(after);
     const leave = this.#enter({ heartbeat: ignore, end }, waitMs);
     const cancel = this.#pagesOf(streams).follow(after, { onPage: resolve, onFailure: reject });
-    signal.addEventListener("abort", end);
     try {
       return await promise;
     } finally {
-      signal.removeEventListener("abort", end);
       cancel();
       leave();
     }
@@ -82,8 +80,8 @@ export class LiveReaders {
       if (isEnded) return;
       const events = page.events(Math.max(cursor, currentCursor(this.#machine)));
       const held = this.unsent.hold(events);
+      [last, stopWaiting, onSent] = [page.place, null, held ?? ignore];
       if (held === null) return end();
-      [last, stopWaiting, onSent] = [page, null, held];
       controller.enqueue(events);
     };
     // The client reconnects, and gets the status that tells why.
@@ -95,7 +93,7 @@ export class LiveReaders {
       {
         start(given) {
           controller = given;
-          onPage(first);
+          onPage(last);
         },
         pull() {
           onSent();
@@ -127,6 +125,6 @@ export class LiveReaders {
   }
 
   #pagesOf(streams: Streams): NextPages {
-    return this.#pages.getOrInsertComputed(streams, () => new NextPages(streams));
+    return this.#pages.getOrInsertComputed(streams, () => new NextPages(streams, this.unsent));
   }
 }

@@ -13,12 +13,16 @@ import { StoredStream, TYPE_HEADER } from "./stored_stream.ts";
 
 /** Any producer can write a stream's records, and a header's value must not break the response. */
 const CONTENT_TYPE = /^[ -~]{1,256}$/;
+const NO_WAIT = { aborted: true };
 
 export async function loadStream(topic: TopicPartitions, name: StreamName): Promise<StoredStream> {
   topic.stored.refresh();
   const target = await homeOf(topic, name);
   // The end comes first, so that a follower who watches from there misses no change to what is read next.
-  const end = (await topic.stored.stableEnds([target], undefined, true))[0]!;
+  // The lookups of a key wait for its own writes, so an open transaction on other keys need not hold it up.
+  const isWhole = name.key === null;
+  const stop = !isWhole && topic.session.backend.isLocal ? NO_WAIT : undefined;
+  const end = (await topic.stored.stableEnds([target], stop, isWhole))[0]!;
   const place = { topic, name, target, end };
   if (name.key === null) {
     const whole = { exists: true, contentType: JSON_TYPE, origin: 0, tail: end };

@@ -5,8 +5,13 @@ import { decodeText } from "../database/record_format.ts";
 import { HttpRefusal } from "./reply.ts";
 
 export const JSON_TYPE = "application/json";
+/** A default batch of the protocol's client can have this many. */
+const MESSAGES_MAX = 1 << 20;
 /** Each message repeats the key, so a small body could otherwise become a huge write. */
-const MESSAGES_MAX = 10_000;
+const KEYS_BYTES_MAX = 64 << 20;
+/** Fits the default of max.message.bytes with any key. */
+const PIECE_BYTES_MAX = 1_040_000;
+const [LINE_FEED, UTF8_TAIL_MASK, UTF8_TAIL] = [0x0a, 0xc0, 0x80];
 const [QUOTE, COMMA, BACKSLASH, SPACE] = [0x22, 0x2c, 0x5c, 0x20];
 const [OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT, CLOSE_OBJECT] = [0x5b, 0x5d, 0x7b, 0x7d];
 const lenientUtf8 = new TextDecoder("utf-8", { ignoreBOM: true });
@@ -18,20 +23,30 @@ export function mediaTypeOf(contentType: string): string {
 }
 
 /** The values of a body's records. JSON is cut and not encoded again, so large numbers keep their digits. */
-export function messagesOf(body: Uint8Array, mediaType: string): Uint8Array[] {
+export function messagesOf(body: Uint8Array, mediaType: string, key: string): Uint8Array[] {
   if (body.length === 0) return [];
-  if (mediaType !== JSON_TYPE) return [body];
+  if (mediaType !== JSON_TYPE) return piecesOf(body);
   try {
     JSON.parse(decodeText(body));
   } catch {
     throw new HttpRefusal(400, "the body is not JSON in UTF-8: correct it, or use a stream of another content type");
   }
   const whole = trimmed(body, 0, body.length);
-  return whole[0] === OPEN_ARRAY ? elementsOf(whole) : [whole];
+  if (whole[0] !== OPEN_ARRAY) return [whole];
+  return elementsOf(whole, Math.min(MESSAGES_MAX, Math.floor(KEYS_BYTES_MAX / Buffer.byteLength(key))));
+}
+
+/** A read can end after any piece, so none ends within a character or a CRLF. */
+function piecesOf(body: Uint8Array): Uint8Array[] {
+  if (body.length <= PIECE_BYTES_MAX) return [body];
+  let end = PIECE_BYTES_MAX;
+  if (body[end] === LINE_FEED) end--;
+  while (end > PIECE_BYTES_MAX - 4 && (body[end]! & UTF8_TAIL_MASK) === UTF8_TAIL) end--;
+  return [body.subarray(0, end), ...piecesOf(body.subarray(end))];
 }
 
 /** `array` is valid JSON. */
-function elementsOf(array: Uint8Array): Uint8Array[] {
+function elementsOf(array: Uint8Array, countMax: number): Uint8Array[] {
   const elements: Uint8Array[] = [];
   for (let at = 1, start = 1, depth = 0; at < array.length; at++) {
     const byte = array[at];
@@ -39,8 +54,8 @@ function elementsOf(array: Uint8Array): Uint8Array[] {
       for (at++; array[at] !== QUOTE; at++) if (array[at] === BACKSLASH) at++;
     } else if (depth === 0 && (byte === COMMA || byte === CLOSE_ARRAY)) {
       const element = trimmed(array, start, at);
-      if (element.length > 0 && elements.push(element) > MESSAGES_MAX) {
-        throw new HttpRefusal(413, `the array has over ${MESSAGES_MAX} messages: send them in several requests`);
+      if (element.length > 0 && elements.push(element) > countMax) {
+        throw new HttpRefusal(413, `the array has over ${countMax} messages: send them in several requests`);
       }
       start = at + 1;
     } else if (byte === OPEN_ARRAY || byte === OPEN_OBJECT) depth++;

@@ -2,6 +2,7 @@ import type { Cancel } from "../../io/clock.ts";
 import { deletedStream } from "./offsets.ts";
 import { Page } from "./page.ts";
 import type { Streams } from "./streams.ts";
+import type { Unsent } from "./unsent.ts";
 
 export interface PageListener {
   onPage(page: Page): void;
@@ -19,10 +20,12 @@ const CHECK_MS_MIN = 50;
 /** Waits for the page after another. All followers at one offset of a stream share the wait and the read. */
 export class NextPages {
   readonly #streams: Streams;
+  readonly #unsent: Unsent;
   readonly #waits = new Map<string, Wait>();
 
-  constructor(streams: Streams) {
+  constructor(streams: Streams, unsent: Unsent) {
     this.#streams = streams;
+    this.#unsent = unsent;
   }
 
   /** Calls the listener once, and not before it returns. */
@@ -58,7 +61,7 @@ export class NextPages {
       const stream = await this.#streams.existing({ ...after.stream.name, partition: after.stream.target.index });
       if (stream.origin > after.next || stream.offsetPrefix !== after.stream.offsetPrefix) throw deletedStream();
       this.#streams.noteRead(stream);
-      page = await Page.read(stream, after.next, seenTo);
+      page = await this.#unsent.inTurn(() => Page.read(stream, after.next, seenTo));
       if (page.content !== null || page.isClosed || !after.isUpToDate) return page;
     }
   }

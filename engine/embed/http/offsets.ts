@@ -25,7 +25,7 @@ export function parseOffset(stream: StoredStream, text: string): number | null {
   if (!OFFSET.test(text)) throw new HttpRefusal(400, "offset: give -1, now, or a Stream-Next-Offset of this stream");
   const offset = Number(text.slice(-DIGITS));
   if (!text.startsWith(stream.offsetPrefix) || offset < stream.origin) throw deletedStream();
-  if (offset <= stream.end) return offset;
+  if (offset <= Math.max(stream.end, stream.tail, stream.target.stableOffset)) return offset;
   throw new HttpRefusal(410, "the offset is beyond the end of the log, which has lost records: read from offset=-1");
 }
 

@@ -60,6 +60,11 @@ export class Page {
     return new Page(stream, key === null && isUpToDate ? end : afterLast, isUpToDate, records);
   }
 
+  /** All that a follower needs to go on, without the memory of the content. */
+  get place(): Page {
+    return this.content === null ? this : new Page(this.stream, this.next, this.isUpToDate, []);
+  }
+
   get isClosed(): boolean {
     return this.isUpToDate && this.stream.isClosed;
   }

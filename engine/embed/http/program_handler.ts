@@ -12,7 +12,7 @@ import { SitePolicy } from "./site_policy.ts";
 import { Streams } from "./streams.ts";
 import { claimsOf, signToken, verifyToken } from "./tokens.ts";
 
-const LIMITS = ["maxBodyBytes", "maxRequests", "longPollTimeout"] as const;
+const LIMITS = ["maxBodyBytes", "maxRequests", "longPollTimeout", "requestTimeout"] as const;
 const OPTIONS = ["authorize", "tokenSecret", "path", "origins", "hosts", ...LIMITS];
 const SECRET_LENGTH_MIN = 32;
 

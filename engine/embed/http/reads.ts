@@ -1,4 +1,5 @@
 /** HEAD and GET. */
+import type { Deadline, Deadlines } from "./deadline.ts";
 import type { LiveReaders } from "./live_readers.ts";
 import { JSON_TYPE, isTextType } from "./messages.ts";
 import { formatOffset, nextCursor, parseOffset } from "./offsets.ts";
@@ -13,6 +14,8 @@ export interface Read {
   readonly query: URLSearchParams | null;
   readonly readers: LiveReaders;
   readonly longPollMs: number;
+  readonly deadlines: Deadlines;
+  readonly deadline: Deadline;
 }
 
 /** The last one keeps nginx from holding events back. */
@@ -33,7 +36,7 @@ export async function describe(streams: Streams, name: StreamName): Promise<Repl
 }
 
 export async function read(streams: Streams, name: StreamName, call: Read): Promise<Reply> {
-  const { query, readers, request } = call;
+  const { deadline, query, readers, request } = call;
   const [live, offsets] = [query?.get("live") ?? null, query?.getAll("offset") ?? []];
   if (live !== null && live !== "sse" && live !== "long-poll")
     throw new HttpRefusal(400, "live: give sse or long-poll");
@@ -45,16 +48,22 @@ export async function read(streams: Streams, name: StreamName, call: Read): Prom
   }
   const offset = eventId ?? offsets[0] ?? "-1";
   const stream = await streams.existing(name);
+  deadline.check();
   const from = parseOffset(stream, offset);
   streams.noteRead(stream);
-  let page = offset === "now" ? new Page(stream, stream.tail, true, []) : await Page.read(stream, from);
+  let page =
+    offset === "now"
+      ? new Page(stream, stream.tail, true, [])
+      : await readers.unsent.inTurn(() => Page.read(stream, from));
+  deadline.check();
+  call.deadlines.cancel(deadline);
   const cursor = (): number => nextCursor(streams.session.backend.machine, query!.get("cursor"));
   if (live === "sse") {
     const encoding = !isTextType(stream.mediaType) && { "stream-sse-data-encoding": "base64" };
     return { status: 200, headers: { ...OF_EVENTS, ...encoding }, body: readers.events(streams, page, cursor()) };
   }
   if (live !== null && page.content === null && !page.isClosed) {
-    page = await readers.poll(streams, page, call.longPollMs, request.signal);
+    page = await readers.poll(streams, page, call.longPollMs);
   }
   const headers: ReplyHeaders = { "stream-next-offset": page.nextOffset };
   if (page.isUpToDate) headers["stream-up-to-date"] = "true";

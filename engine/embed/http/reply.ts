@@ -1,4 +1,5 @@
 /** Responses, before they get the headers that all of them have. */
+import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import { UnknownOutcomeError } from "../../core/model/unknown_outcome.ts";
@@ -44,18 +45,28 @@ const STATUS_OF_CODE: ReadonlyMap<ErrorCode, number> = new Map([
   [ErrorCode.RECORD_LIST_TOO_LARGE, 413],
   [ErrorCode.UNSUPPORTED_VERSION, 501],
 ]);
+const NO_TRANSACTION =
+  "a write of over one batch is a transaction: send less at once, or allow it with `millrace acls --add " +
+  "--allow-principal User:NAME --operation Write --transactional-id millrace- --resource-pattern-type prefixed`";
 
 /** Null for an error whose message is for the log, because it may name files or brokers. */
 export function refusalOf(error: unknown): HttpRefusal | null {
   if (error instanceof HttpRefusal) return error;
   const status = error instanceof KafkaError ? STATUS_OF_CODE.get(error.errorCode) : undefined;
-  return status === undefined ? null : new HttpRefusal(status, (error as Error).message);
+  if (status === undefined) return null;
+  const { errorCode, message } = error as KafkaError;
+  return new HttpRefusal(
+    status,
+    errorCode === ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED ? NO_TRANSACTION : message,
+  );
 }
 
 export function failureOf(error: unknown): HttpRefusal {
   if (error instanceof UnknownOutcomeError) {
     return new HttpRefusal(503, "the write may have taken effect: with a Producer-Id, it is safe to repeat");
   }
-  if (error instanceof KafkaError) return new HttpRefusal(503, `the log is unavailable (${error.code}): retry`);
+  if (error instanceof KafkaError || error instanceof ConnectionLost) {
+    return new HttpRefusal(503, `the log is unavailable (${error.code}): retry`);
+  }
   return new HttpRefusal(500, "the request failed: the server's log has the reason");
 }

@@ -1,5 +1,11 @@
 /** Validates the path and the headers of a request. Each function throws HttpRefusal. */
-import { REMOTE_METADATA_TOPIC, SCHEMAS_TOPIC, isInternalTopic } from "../../core/model/topic_name.ts";
+import { queueOf, queueOfState } from "../../core/model/queue_names.ts";
+import {
+  INTERNAL_TOPICS,
+  METADATA_TOPIC_NAME,
+  REMOTE_METADATA_TOPIC,
+  SCHEMAS_TOPIC,
+} from "../../core/model/topic_name.ts";
 import { HttpRefusal } from "./reply.ts";
 
 /** A stream, or without a key a whole partition. */
@@ -18,6 +24,7 @@ export interface Producer {
   readonly seq: number;
 }
 
+const RESERVED_TOPICS = new Set([...INTERNAL_TOPICS, METADATA_TOPIC_NAME, REMOTE_METADATA_TOPIC, SCHEMAS_TOPIC]);
 const KEY_LENGTH_MAX = 1_024;
 const HEADER_LENGTH_MAX = 256;
 const TOPIC = /^[\w.-]{1,249}$/;
@@ -33,7 +40,7 @@ export function nameOf(path: string, query: URLSearchParams | null): StreamName 
     throw new HttpRefusal(501, "subscriptions are not supported: read with live=sse, or use a consumer group");
   }
   if (!TOPIC.test(topic)) throw new HttpRefusal(400, 'write the topic with letters, digits, ".", "_" and "-"');
-  if (isInternalTopic(topic) || topic === REMOTE_METADATA_TOPIC || topic === SCHEMAS_TOPIC) {
+  if (RESERVED_TOPICS.has(topic) || (queueOf(topic) ?? queueOfState(topic)) !== null) {
     throw new HttpRefusal(403, `${topic} is an internal topic: choose another name`);
   }
   const partition = query?.get("partition") ?? null;

@@ -7,7 +7,8 @@ import type { Reply } from "./reply.ts";
 const PRODUCER = "producer-epoch, producer-seq";
 const LIFE = "stream-closed, stream-ttl, stream-expires-at";
 const ALLOWED =
-  "authorization, content-type, if-none-match, last-event-id, " + `stream-seq, producer-id, ${PRODUCER}, ${LIFE}`;
+  "authorization, cache-control, content-type, if-none-match, last-event-id, " +
+  `stream-seq, producer-id, ${PRODUCER}, ${LIFE}`;
 const EXPOSED =
   "etag, location, retry-after, stream-next-offset, stream-cursor, stream-up-to-date, stream-sse-data-encoding, " +
   `producer-expected-seq, producer-received-seq, ${PRODUCER}, ${LIFE}`;
@@ -22,8 +23,7 @@ export class SitePolicy {
 
   /** Throws UsageError. */
   constructor(origins: readonly string[], hosts: readonly string[], settingNames: { origins: string; hosts: string }) {
-    requireOrigins(origins, settingNames.origins);
-    this.#origins = new Set(origins);
+    this.#origins = new Set(originsOf(origins, settingNames.origins));
     this.#hosts = hosts;
     this.#settingNames = settingNames;
   }
@@ -41,7 +41,8 @@ export class SitePolicy {
     const isOwn =
       site === null ? origin === null || URL.parse(origin)?.host === host : site === "same-origin" || site === "none";
     if (!isOwn && !this.#origins.has(origin ?? "")) {
-      throw new HttpRefusal(403, `the request is from another site: allow it with ${this.#settingNames.origins}`);
+      const from = origin ?? "another site";
+      throw new HttpRefusal(403, `the request is from ${from}: allow it with ${this.#settingNames.origins}`);
     }
     if (!PASSIVE_DESTINATIONS.has(headers.get("sec-fetch-dest") ?? "empty")) {
       throw new HttpRefusal(403, "a stream cannot be a script, a style sheet or a frame: read it with fetch");
@@ -75,8 +76,10 @@ export class SitePolicy {
   }
 }
 
-export function requireOrigins(origins: readonly string[], settingName: string): void {
+/** As browsers send them. Throws UsageError. */
+export function originsOf(sites: readonly string[], settingName: string): string[] {
+  const origins = sites.map((site) => site.replace(/\/$/, ""));
   const wrong = origins.find((origin) => URL.parse(origin)?.origin !== origin);
-  if (wrong === undefined) return;
+  if (wrong === undefined) return origins;
   throw new UsageError(`${settingName} ${wrong}: name each site, without a path, as in https://app.example`);
 }

@@ -10,6 +10,7 @@ import type { Companion, KeyStream } from "../database/streams/key_stream.ts";
 import { planErase, planExpire } from "../database/streams/stream_changes.ts";
 import type { TopicPartitions } from "../database/topic_partitions.ts";
 import type { AppendGroups } from "./append_groups.ts";
+import type { Deadline } from "./deadline.ts";
 import { JSON_TYPE, mediaTypeOf } from "./messages.ts";
 import type { Expiry, StreamName } from "./request_parts.ts";
 
@@ -103,7 +104,7 @@ export class StoredStream {
   }
 
   /** Resolves to the tail. */
-  async create({ closes, contentType, expiry, values }: NewStream): Promise<number> {
+  async create({ closes, contentType, expiry, values }: NewStream, deadline: Deadline): Promise<number> {
     const [{ topic }, key] = [this, this.key!];
     const unpinned = this.name.partition === undefined ? topic.stored : null;
     const conditions = [
@@ -113,7 +114,7 @@ export class StoredStream {
     const records = [this.#stateRecord(contentType, closes), ...this.#messages(values, headersOf(contentType))];
     const when = expiry && ("atMs" in expiry ? { at: expiry.atMs } : { after: expiry.afterMs });
     const change = when && planExpire(topic, this.name.key!, { ...when, partition: this.target.index });
-    const addresses = await this.#write(records, conditions, change);
+    const addresses = await this.#write(records, conditions, change, deadline);
     return values.length === 0 ? this.origin : addresses.at(-1)!.offset + 1;
   }
 
@@ -123,6 +124,7 @@ export class StoredStream {
     closes: boolean,
     marks: ReadonlyMap<string, object> | null,
     groups: AppendGroups,
+    deadline: Deadline,
   ): Promise<number | null> {
     const companions = this.#companions;
     this.#shared ??= { conditions: [companions.condition(STATE, this.#version)], headers: headersOf(this.contentType) };
@@ -140,8 +142,8 @@ export class StoredStream {
     if (afterMs !== null && values.length === 0) records.push(companions.planCompanion(RENEWAL, {}));
     const isPlain = records.length === values.length;
     const addresses = await (isPlain
-      ? groups.write(this.target, records, conditions)
-      : this.#write(records, conditions, null));
+      ? groups.write(this.target, records, conditions, deadline)
+      : this.#write(records, conditions, null, deadline));
     this.expiresAtMs = renewedMs;
     let at = values.length;
     if (writesState) [this.#version, this.#shared] = [addresses[at++]!.offset, null];
@@ -164,7 +166,7 @@ export class StoredStream {
   }
 
   /** An expired stream is erased only if nothing has renewed it. */
-  async erase(): Promise<void> {
+  async erase(deadline?: Deadline): Promise<void> {
     const conditions: Condition[] = [this.#companions.condition(STATE, this.#version)];
     if (this.isExpired) {
       const last = await this.target.locate(this.key!, false);
@@ -172,7 +174,12 @@ export class StoredStream {
       const isIdle = { topic: null, target: this.target, key: this.key!, expected: last?.offset ?? null };
       conditions.push(isIdle, this.#expiryCondition, this.#companions.condition(RENEWAL, this.#found.renewalOffset));
     }
-    await this.#write(NONE, conditions, planErase(this.topic, this.name.key!, { partition: this.target.index }));
+    await this.#write(
+      NONE,
+      conditions,
+      planErase(this.topic, this.name.key!, { partition: this.target.index }),
+      deadline,
+    );
   }
 
   /** Whether it is still the stream that was loaded. */
@@ -215,6 +222,7 @@ export class StoredStream {
     records: readonly PlacedRecord[],
     conditions: readonly Condition[],
     change: StreamChange | null,
+    deadline?: Deadline,
   ): Promise<RecordAddress[]> {
     const write = {
       records,
@@ -223,7 +231,7 @@ export class StoredStream {
       saves: NONE,
       changes: change === null ? undefined : [change],
     };
-    return this.topic.session.write(() => write, undefined);
+    return deadline?.write(this.topic.session, write) ?? this.topic.session.write(() => write, undefined);
   }
 }
 

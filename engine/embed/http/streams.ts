@@ -1,7 +1,11 @@
+import { isCompacted } from "../../core/config/log_config.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
+import { owned } from "../../database/owned_partition.ts";
 import { ignore } from "../../io/async/wait.ts";
 import type { Clock } from "../../io/clock.ts";
+import { sourceOf } from "../database/local/local_topic.ts";
+import { describeConfigs } from "../database/remote/topic_requests.ts";
 import type { Session } from "../database/session.ts";
 import { openPartitions } from "../database/topic_partitions.ts";
 import type { TopicPartitions } from "../database/topic_partitions.ts";
@@ -14,24 +18,34 @@ import type { StoredStream } from "./stored_stream.ts";
 
 const REMEMBERED_MAX = 8_192;
 const REFUSED_MS = 60_000;
+const POLICY_MS = 10_000;
+const POLICY = "cleanup.policy";
+
+/** What a broker knows of topics, and its users may not ask. */
+export interface TopicRules {
+  mayCreate(): boolean;
+  isCompacted(topic: string): boolean;
+}
 
 /** The streams of one database handle. A stream that is not in use takes no memory, apart from a bounded cache. */
 export class Streams {
   readonly session: Session;
   readonly clock: Clock;
   readonly groups: AppendGroups;
-  readonly #mayCreateTopics: () => boolean;
+  readonly #rules: TopicRules | null;
+  /** When each was found not to be compacted. */
+  readonly #checkedAtMs = new WeakMap<TopicPartitions, number>();
   readonly #topics = new Map<string, TopicPartitions>();
   /** By path, oldest first. They may be out of date, which the condition of a write finds out. */
   readonly #remembered = new Map<string, StoredStream>();
   readonly #turns = new Map<string, Promise<void>>();
   readonly #renewing = new Set<string>();
 
-  constructor(session: Session, mayCreateTopics: () => boolean = () => true) {
+  constructor(session: Session, rules: TopicRules | null = null) {
     this.session = session;
     this.clock = session.backend.machine.clock;
     this.groups = new AppendGroups(session);
-    this.#mayCreateTopics = mayCreateTopics;
+    this.#rules = rules;
   }
 
   /** Also finds the place of a stream that does not exist. */
@@ -45,7 +59,7 @@ export class Streams {
       this.#topics.delete(name.topic);
     }
     const { session } = this;
-    if (!(createsTopic && this.#mayCreateTopics()) && !(await session.backend.hasTopic(name.topic))) {
+    if (!(createsTopic && (this.#rules?.mayCreate() ?? true)) && !(await session.backend.hasTopic(name.topic))) {
       throw new HttpRefusal(404, `there is no topic ${name.topic}: create it first`);
     }
     const topic = await session.run(() => openPartitions(session, name.topic, undefined, null));
@@ -58,6 +72,24 @@ export class Streams {
     const stream = await this.load(name);
     if (stream.exists && !stream.isExpired) return stream;
     throw new HttpRefusal(404, "there is no such stream: create it with PUT");
+  }
+
+  /** Compaction would silently remove all but the last message of each stream. */
+  async requireUncompacted({ target, topic }: StoredStream): Promise<void> {
+    const [{ backend }, nowMs] = [this.session, this.clock.monotonicMs()];
+    if (nowMs - (this.#checkedAtMs.get(topic) ?? -Infinity) < POLICY_MS) return;
+    backend.requireWritable();
+    const ask = async (): Promise<boolean> => {
+      if (backend.isLocal) return isCompacted(owned(sourceOf(target)).partition.log.config);
+      const configs = await (
+        await backend.link()
+      ).operations.run((each) => describeConfigs(each, topic.name, [POLICY]));
+      return configs.get(POLICY)?.value?.includes("compact") === true;
+    };
+    if (this.#rules?.isCompacted(topic.name) ?? (await ask())) {
+      throw new HttpRefusal(409, `${topic.name} is compacted, and would lose messages: use one with ${POLICY}=delete`);
+    }
+    this.#checkedAtMs.set(topic, nowMs);
   }
 
   remembered(name: StreamName): StoredStream | undefined {

@@ -1,6 +1,7 @@
 /** PUT, POST and DELETE. Each is one conditional write in one partition, so several nodes need no lock. */
 import { isSameData } from "../../core/base/same_data.ts";
 import { ConflictError } from "../../database/conflict_error.ts";
+import type { Deadline } from "./deadline.ts";
 import { mediaTypeOf, messagesOf } from "./messages.ts";
 import { formatOffset } from "./offsets.ts";
 import { HttpRefusal } from "./reply.ts";
@@ -11,8 +12,13 @@ import type { StoredStream } from "./stored_stream.ts";
 import { isTopicGone } from "./streams.ts";
 import type { Streams } from "./streams.ts";
 
-interface Append {
+export interface Write {
+  readonly request: Request;
   readonly body: Uint8Array;
+  readonly deadline: Deadline;
+}
+
+interface Append extends Omit<Write, "request"> {
   readonly contentType: string | null;
   readonly closes: boolean;
   readonly producer: Producer | null;
@@ -29,19 +35,20 @@ interface ProducerMark {
 const ATTEMPTS_MAX = 16;
 const SEQ_MARK = "seq";
 
-export async function create(streams: Streams, name: StreamName, request: Request, body: Uint8Array): Promise<Reply> {
+export async function create(streams: Streams, name: StreamName, { body, deadline, request }: Write): Promise<Reply> {
   const { headers } = request;
   if (["stream-forked-from", "stream-fork-offset", "stream-fork-sub-offset"].some((each) => headers.has(each))) {
     throw new HttpRefusal(501, "forks are not supported: read the source, and create a stream with its content");
   }
   const contentType = shortHeader(headers, "content-type") || "application/octet-stream";
   const [mediaType, expiry, closes] = [mediaTypeOf(contentType), expiryOf(headers), isClosing(headers)];
-  const values = messagesOf(body, mediaType);
+  const values = messagesOf(body, mediaType, name.key!);
   return untilNoConflict(async () => {
     const stream = await streams.load(name, true);
+    await streams.requireUncompacted(stream);
     if (stream.isExpired) return stream.erase().then(() => null);
     if (!stream.exists) {
-      const tail = await stream.create({ contentType, expiry, closes, values });
+      const tail = await stream.create({ contentType, expiry, closes, values }, deadline);
       const location = request.url.split("?", 1)[0]!;
       streams.forget(name);
       return { status: 201, headers: { ...endHeaders(stream, tail, closes), "content-type": contentType, location } };
@@ -53,17 +60,19 @@ export async function create(streams: Streams, name: StreamName, request: Reques
   });
 }
 
-export function remove(streams: Streams, name: StreamName): Promise<Reply> {
+export function remove(streams: Streams, name: StreamName, deadline: Deadline): Promise<Reply> {
   return untilNoConflict(async () => {
-    await (await streams.existing(name)).erase();
+    await (await streams.existing(name)).erase(deadline);
     streams.forget(name);
     return { status: 204, headers: {} };
   });
 }
 
-export function append(streams: Streams, name: StreamName, { headers }: Request, body: Uint8Array): Promise<Reply> {
+export function append(streams: Streams, name: StreamName, write: Write): Promise<Reply> {
+  const { body, deadline } = write;
+  const { headers } = write.request;
   const [closes, producer, seq] = [isClosing(headers), producerOf(headers), shortHeader(headers, "stream-seq")];
-  const request = { body, contentType: headers.get("content-type"), closes, producer, seq };
+  const request = { body, deadline, contentType: headers.get("content-type"), closes, producer, seq };
   if (body.length === 0 && !closes) throw new HttpRefusal(400, "give a body to append, or Stream-Closed: true");
   if (body.length > 0 && !request.contentType) throw new HttpRefusal(400, "give the Content-Type of the stream");
   if (producer === null && seq === null) return appendSoon(streams, name, request);
@@ -82,6 +91,7 @@ async function appendSoon(streams: Streams, name: StreamName, request: Append): 
   streams.forget(name);
   return untilNoConflict(async () => {
     const stream = await streams.existing(name);
+    if (request.body.length > 0) await streams.requireUncompacted(stream);
     const reply = await appendTo(streams, stream, request, true);
     if (!request.closes) streams.remember(stream);
     return reply;
@@ -122,10 +132,12 @@ async function appendTo(
     if (lastSeq !== null && seq <= lastSeq) throw new HttpRefusal(409, `Stream-Seq: give one after ${lastSeq}`);
     marks!.set(SEQ_MARK, { seq });
   }
-  const values = messagesOf(body, stream.mediaType);
+  const values = messagesOf(body, stream.mediaType, stream.name.key!);
   if (body.length > 0 && values.length === 0) throw new HttpRefusal(400, "the array is empty: give a message");
   // Without a record of its own, a close has to ask where the others ended.
-  const tail = (await stream.append(values, closes, marks, streams.groups)) ?? (await streams.load(stream.name)).tail;
+  const tail =
+    (await stream.append(values, closes, marks, streams.groups, request.deadline)) ??
+    (await streams.load(stream.name)).tail;
   const headers = endHeaders(stream, tail, closes);
   if (producer === null) return { status: 204, headers };
   return { status: values.length > 0 ? 200 : 204, headers: { ...headers, ...producerHeaders(producer) } };

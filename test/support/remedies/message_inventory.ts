@@ -182,6 +182,8 @@ const USAGE_MESSAGES: Readonly<Record<string, readonly string[]>> = {
   "core/config/broker_config_validation.ts": ["log.dirs is empty"],
   "core/config/tiering_config.ts": ["tiered storage is off"],
   "embed/database/backup.ts": ["for S3"],
+  "embed/http/deadline.ts": ["see `millrace transactions`"],
+  "embed/http/reply.ts": ["`millrace acls --add"],
   "cli/serve/streams/node_gatekeeper.ts": ["see `millrace acls"],
   "cli/serve/streams/stream_port.ts": ["see `millrace secure`"],
   "database/open_partition.ts": ["see `millrace transactions`"],

@@ -35,6 +35,8 @@ test("Kafka's clients share the streams of an open node, whose stop ends live re
   const { get, put } = requestsTo(url, fetch);
   expect(url).toStartWith("http://127.0.0.1:");
   await put("chat/a", '{"n":1}');
+  await millrace(["topics", "-b", node.address, "--create", "--topic", "last", "--config", "cleanup.policy=compact"]);
+  expect(await statusOf(put("last/a"))).toBe(409);
   const consumed = await millrace([
     "consume",
     "-b",
@@ -121,6 +123,11 @@ test("a secured node applies its TLS, logins, ACLs and quotas, also to tokens", 
   expect(await Promise.all(statuses.map(statusOf))).toEqual([401, 401, 403, 403]);
   expect(await reader.text("chat/a")).toBe("[1]");
 
+  const large = JSON.stringify(Array(20_000).fill("x".repeat(200)));
+  const remedy = /`millrace (acls .*)`/.exec(await (await writer.put("chat/large", large)).text())![1]!;
+  await admin(...remedy.replace("NAME", "writer").split(" "));
+  expect(await statusOf(writer.put("chat/large", large))).toBe(201);
+
   // By now a read is due to renew the TTL, which this user may not.
   await writer.put("chat/brief", "1", { "stream-ttl": "20" });
   await Bun.sleep(1_100);
@@ -156,4 +163,13 @@ test("a secured node applies its TLS, logins, ACLs and quotas, also to tokens", 
   await until("the renewed certificate", async () => (await serial().catch(() => first)) !== first);
   expect(await statusOf(writer.get("chat/a?offset=now"))).toBe(200);
   await node.stop();
+});
+
+test.each(["--port", "--health-port"])("the port of %s is refused", async (flag) => {
+  await using place = newDirectory();
+  const port = String(freePort());
+  const ports = Object.entries({ "--port": "0", [flag]: port, "--http-port": port }).flat();
+  const { code, stderr } = await millrace(["serve", "--dir", place.target, ...ports]);
+  expect(code).not.toBe(0);
+  expect(stderr).toMatch(/--http-port \d+: .*choose another/);
 });

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { dataLinesOf, messagesOf } from "../../../engine/embed/http/messages.ts";
 
 const split = (json: string): string[] =>
-  messagesOf(Buffer.from(json), "application/json").map((each) => Buffer.from(each).toString());
+  messagesOf(Buffer.from(json), "application/json", "k").map((each) => Buffer.from(each).toString());
 
 test.each([
   [' {"id": 9007199254740993}\n', ['{"id": 9007199254740993}']],
@@ -18,7 +18,7 @@ test.each(["[1,]", "1 2", " ", "\ufeff1"])("%j is not JSON", (json) => {
 });
 
 test("an array has a limited number of messages", () => {
-  expect(() => split(JSON.stringify(Array(10_001).fill(0)))).toThrow("several requests");
+  expect(() => split(JSON.stringify(Array(2 ** 20 + 1).fill(0)))).toThrow("several requests");
 });
 
 test("text cannot end an event, and keeps its leading spaces", () => {

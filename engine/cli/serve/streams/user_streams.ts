@@ -1,4 +1,5 @@
 import type { Credentials } from "../../../cluster/client/sasl_login.ts";
+import { ConfigResourceType } from "../../../cluster/metadata/image.ts";
 import { SharedEngine } from "../../../database/shared_engine.ts";
 import type { Backend } from "../../../embed/database/backend.ts";
 import { LocalBackend } from "../../../embed/database/local/local_backend.ts";
@@ -7,6 +8,7 @@ import { Session } from "../../../embed/database/session.ts";
 import { KEEP_RECORDS } from "../../../embed/default_retention.ts";
 import { HttpRefusal } from "../../../embed/http/reply.ts";
 import { Streams } from "../../../embed/http/streams.ts";
+import type { TopicRules } from "../../../embed/http/streams.ts";
 import { ignore } from "../../../io/async/wait.ts";
 import type { Soon } from "../../../io/disk.ts";
 import type { Broker } from "../../../server/kafka/broker.ts";
@@ -57,9 +59,15 @@ export class UserStreams {
   #open(id: string, connect: () => Promise<Backend>): Opened {
     if (this.#opened.size >= USERS_MAX)
       throw new HttpRefusal(429, "too many users are active: retry, or use another node");
-    const mayCreateTopics = (): boolean =>
-      this.#broker.store.config.effectiveText("auto.create.topics.enable") === "true";
-    const streams = connect().then((backend) => (opened.streams = new Streams(new Session(backend), mayCreateTopics)));
+    const { store } = this.#broker;
+    const rules: TopicRules = {
+      mayCreate: () => store.config.effectiveText("auto.create.topics.enable") === "true",
+      isCompacted(topic) {
+        const own = store.image.configs(ConfigResourceType.TOPIC, topic).get("cleanup.policy");
+        return (own ?? store.config.effectiveText("log.cleanup.policy"))?.includes("compact") === true;
+      },
+    };
+    const streams = connect().then((backend) => (opened.streams = new Streams(new Session(backend), rules)));
     const opened: Opened = { streams, usedAtMs: 0 };
     streams.catch(() => this.#opened.delete(id));
     this.#opened.set(id, opened);

@@ -1,4 +1,7 @@
-import { afterAll, beforeAll, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
+import { ConnectionLost } from "../../../../engine/cluster/client/connection_lost.ts";
+import { Page } from "../../../../engine/embed/http/page.ts";
+import { failureOf } from "../../../../engine/embed/http/reply.ts";
 import { openDatabase, streamHandler } from "../../../../engine/embed/index.ts";
 import type { Database, StreamAccess, StreamHandlerOptions } from "../../../../engine/embed/index.ts";
 import { newDirectory } from "../../../support/connection/places.ts";
@@ -108,6 +111,7 @@ test("live readers count as requests, and end when the handler closes", async ()
   const first = await get(path);
   expect(await statusOf(get(path))).toBe(429);
   expect(await (await get(path, { "last-event-id": "now" })).text()).toBe("retry:1000\n\n");
+  expect(await (await get(path, { accept: "text/event-stream" })).text()).toBe("retry:1000\n\n");
   await first.body!.cancel();
   const end = nextData(eventsOf(await get(path)));
   handler.close();
@@ -122,4 +126,56 @@ test("readers who do not read hold a limited number of bytes", async () => {
   expect([stalled.at(-1)!.status, await statusOf(get("chat/a/1"))]).toEqual([429, 200]);
   await Promise.all(stalled.map(({ body }) => body!.cancel()));
   expect(await (await get("chat/large")).text()).toHaveLength(1_000_000);
+});
+
+test("a crowd of followers reads in turns, and those who stall keep only what they have not sent", async () => {
+  const { get, put } = serve(OPEN);
+  await put("chat/crowd", "x".repeat(1_000_000), TEXT_BODY);
+  const read = Page.read.bind(Page);
+  const pages: WeakRef<Page>[] = [];
+  let [count, countMax] = [0, 0];
+  const spy = spyOn(Page, "read").mockImplementation(async (...given) => {
+    countMax = Math.max(countMax, ++count);
+    const page = await read(...given).finally(() => count--);
+    pages.push(new WeakRef(page));
+    return page;
+  });
+  const stalled = await Promise.all(Array.from({ length: 60 }, () => get("chat/crowd?offset=-1&live=sse")));
+  spy.mockRestore();
+  expect(countMax).toBeLessThan(30);
+  await until("the pages are freed", () => (Bun.gc(true), pages.filter((page) => page.deref()).length < 10));
+  await Promise.all(stalled.map(({ body }) => body!.cancel()));
+});
+
+test.each(["millrace-queue.mail", "millrace-queue-state.mail", "__cluster_metadata"])(
+  "%s is refused",
+  async (topic) => {
+    const { call, put } = serve(OPEN);
+    expect(await Promise.all([put(`${topic}/a`), call("DELETE", `${topic}/a`)].map(statusOf))).toEqual([403, 403]);
+  },
+);
+
+test("followers leave room for writes", async () => {
+  const { get, handler, put } = serve({ ...OPEN, maxRequests: 10 });
+  while ((await get("chat/a/1?offset=now&live=sse")).status === 200);
+  expect(await statusOf(put("chat/room", "1"))).toBe(201);
+  handler.close();
+});
+
+test("a site may be named with a slash, may send Cache-Control, and is named when it is refused", async () => {
+  const { call, get } = serve({ ...OPEN, origins: ["https://app.example/"] });
+  const { headers } = await call("OPTIONS", "chat/a/1", { origin: "https://app.example" });
+  expect(headers.get("access-control-allow-origin")).toBe("https://app.example");
+  expect(headers.get("access-control-allow-headers")).toContain("cache-control");
+  expect(await (await get("chat/a/1", { origin: "https://b.example" })).text()).toContain("from https://b.example");
+});
+
+test("a long poll does not touch the request's signal", async () => {
+  const request = new Request("http://localhost/streams/chat/a/1?offset=now&live=long-poll");
+  Object.defineProperty(request, "signal", { get: () => expect.unreachable() });
+  expect(await statusOf(serve({ ...OPEN, longPollTimeout: 1 }).handler.fetch(request))).toBe(204);
+});
+
+test("a lost connection to a broker is worth a retry", () => {
+  expect(failureOf(new ConnectionLost("closed")).status).toBe(503);
 });

@@ -41,6 +41,13 @@ describe.each([
     expect(await other.text("chat/room/1")).toBe('[{"id":9007199254740993},1.0]');
   });
 
+  test("a compacted topic can be read, but not written", async () => {
+    const topic = await db.topic("latest", { config: { "cleanup.policy": "compact" } });
+    await topic.append({ key: "a", value: 1 });
+    expect(await Promise.all([one.put("latest/b"), one.post("latest/a", "2")].map(statusOf))).toEqual([409, 409]);
+    expect(await one.text("latest/a")).toBe("[1]");
+  });
+
   test("a read creates no topic", async () => {
     expect(await statusOf(one.get("absent/a"))).toBe(404);
     expect(await db.listTopics()).not.toContain("absent");
@@ -168,6 +175,17 @@ describe.each([
     expect(await one.text("grown/a")).toContain("add ?partition=N");
     expect(await one.text("grown/a?partition=2")).toBe("[3]");
     expect(await statusOf(one.get("grown"))).toBe(400);
+  });
+
+  test("a batch that has just passed 1 MiB is stored, whatever its messages are", async () => {
+    await one.put("batch/json");
+    expect(await statusOf(one.post("batch/json", JSON.stringify(Array(60_000).fill("x".repeat(16)))))).toBe(204);
+    expect(await Array.fromAsync((await db.topic("batch")).read({ key: "json" }))).toHaveLength(60_000);
+    const text = "€".repeat(400_000);
+    expect(await statusOf(one.put("pieces/text", text, TEXT_BODY))).toBe(201);
+    const records = await Array.fromAsync((await db.topic("pieces", { values: "text" })).read());
+    expect(records.map(({ value }) => value).join("") === text).toBe(true);
+    expect(await statusOf(one.put(`batch/${"k".repeat(1_024)}`, JSON.stringify(Array(70_000).fill(1))))).toBe(413);
   });
 
   test("a long stream comes in pages, and a reader that stalls gets none ahead", async () => {
