@@ -12,9 +12,6 @@ export async function deleteRecords(store: Store, partition: Partition, before: 
   if (!Number.isSafeInteger(before) || before < 0) {
     throw new UsageError(`deleteBefore ${String(before)}: give an offset, from 0`);
   }
-  if (partition.isGone) {
-    throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, `the topic of ${topic}-${index} was deleted`);
-  }
   if (isInternalTopic(topic)) {
     throw new KafkaError(ErrorCode.INVALID_TOPIC_EXCEPTION, `${topic} belongs to the coordinators`);
   }
@@ -24,6 +21,12 @@ export async function deleteRecords(store: Store, partition: Partition, before: 
   if (isCompacted(log.config) && !log.config.cleanupPolicy.includes("delete")) {
     const reason = `${topic} keeps the last record of each key: add delete to its cleanup.policy`;
     throw new KafkaError(ErrorCode.POLICY_VIOLATION, reason);
+  }
+  const { guard } = log.retention;
+  const held = guard !== null && before <= highWatermark && !partition.isGone ? await guard(before) : null;
+  if (held !== null) throw new KafkaError(ErrorCode.REQUEST_TIMED_OUT, `the deletion waits for expiries: ${held}`);
+  if (partition.isGone) {
+    throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, `the topic of ${topic}-${index} was deleted`);
   }
   const start = partition.deleteRecordsBefore(before as Offset);
   if (start === null) {

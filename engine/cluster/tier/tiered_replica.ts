@@ -139,7 +139,10 @@ export class TieredReplica {
     // Each wait is for another segment's times, so the loop ends.
     while (this.history.isTiered && this.partition.isLed) {
       try {
-        this.#moveStartByRetention();
+        const start = this.#startByRetention();
+        const { guard } = this.log.retention;
+        const isHeld = guard !== null && start > this.view.logStartOffset && (await guard(start)) !== null;
+        if (!isHeld && this.history.isTiered && this.partition.isLed) this.history.moveStart(start, "retention");
         break;
       } catch (error) {
         if (!(error instanceof PendingRead)) throw error;
@@ -153,7 +156,7 @@ export class TieredReplica {
   }
 
   /** Throws PendingRead before it has changed anything. */
-  #moveStartByRetention(): void {
+  #startByRetention(): Offset {
     const [list, retention] = [this.#catalog.listOf(this.id), this.#retention];
     const startBy = (rules: Retention): Offset => startAfterRetention(list, this.view, localPartOf(this.log), rules);
     const { expiry } = this.#context.host.environment;
@@ -165,7 +168,7 @@ export class TieredReplica {
     });
     const start = unheld > this.view.logStartOffset ? startBy(retention) : unheld;
     expiry.hold.noteLog(this.log, start < unheld, "remote");
-    this.history.moveStart(start, "retention");
+    return start;
   }
 
   /** After `history.readCatalog`. Copies for at most one task interval, so that others have their turn. */

@@ -1,4 +1,4 @@
-import { erasureIds } from "../../cluster/metadata/configs/topic_configs.ts";
+import { erasureIdOf, erasureIds } from "../../cluster/metadata/configs/topic_configs.ts";
 import type { TopicImage } from "../../cluster/metadata/image.ts";
 import type { Store } from "../../cluster/store/store.ts";
 import { isCompacted } from "../../core/config/log_config.ts";
@@ -8,13 +8,15 @@ import { Lifetime } from "../../io/async/lifetime.ts";
 import { ignore } from "../../io/async/wait.ts";
 import type { Soon } from "../../io/disk.ts";
 import type { Logger } from "../../io/logger.ts";
+import { setFrontGuards } from "../../storage/erasure/front_guard.ts";
 import { DeletedKeys } from "../../storage/log/deleted_keys.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
 import { CorruptIndex } from "../keys/runs/run_store.ts";
 import type { OwnedPartition } from "../owned_partition.ts";
 import type { Reclaimer } from "../space/reclaimer.ts";
-import { dueTimeOf, expireStreams } from "./expire_streams.ts";
+import { carryExpiries, dueTimeOf, expireStreams } from "./expire_streams.ts";
 import { keptCopies } from "./kept_copies.ts";
+import type { TopicContext } from "./other_partitions.ts";
 import { heldBack, purge, untilStable } from "./purge.ts";
 import type { PurgeContext, PurgeOutcome } from "./purge.ts";
 
@@ -25,15 +27,21 @@ export const PURGE_DELAY_MS = 60_000;
 const PAUSE_PER_PURGE_TIME = 10;
 const PAUSE_MS_MAX = 3_600_000;
 const OPENING_MS_MAX = 2_000;
-const SWEEPS_AT_OPENING = 3;
+const SWEEPS_AT_OPENING = 4;
+const CARRY_MS_MAX = 15_000;
+/** After this time, a deletion goes ahead although it loses expiries. */
+const HOLD_MS_MAX = 3_600_000;
+
+type Work = "purge" | "expiry" | "carry";
 
 /** What the eraser keeps of one replica. All times are monotonic. */
 interface Progress {
   pendingSinceMs: number | null;
   pausedUntilMs: number;
+  heldSinceMs: number | null;
   isQueued: boolean;
   expiring: Promise<void> | null;
-  readonly problems: Map<"purge" | "expiry", string>;
+  readonly problems: Map<Work, string>;
 }
 
 export interface EraserHost {
@@ -46,7 +54,7 @@ export interface EraserHost {
 export class Eraser {
   readonly #host: EraserHost;
   readonly #logger: Logger;
-  readonly #context: PurgeContext;
+  readonly #context: PurgeContext & TopicContext;
   readonly #progress = new Map<OwnedPartition, Progress>();
   /** One purge at a time. */
   #queue: Promise<unknown> = Promise.resolve();
@@ -56,7 +64,11 @@ export class Eraser {
     const lifetime = new Lifetime(store.clock);
     this.#host = host;
     this.#logger = logger;
-    this.#context = { store, reclaimer, lifetime };
+    this.#context = { store, reclaimer, lifetime, replicaOf: (topic, index) => this.#replicaOf(topic, index) };
+    setFrontGuards(store.environment.expiry, ({ partition, topicId }) => {
+      const topic = erasureIdOf(store.image, topicId) === null ? undefined : store.image.topicById(topicId);
+      return topic === undefined ? null : (end) => this.#beforeDeletion(topic, partition, end);
+    });
     const begin = (): void => {
       if (erasureIds(store.image).size === 0) return;
       stopWaiting();
@@ -81,7 +93,7 @@ export class Eraser {
   async expireNow(targets: readonly OwnedPartition[]): Promise<void> {
     if (targets[0]?.erasureId == null) return;
     const expiring = targets.map(async (target) => {
-      // Once for each ExpiryTime, and in between to see what the last sweep has appended.
+      // For each ExpiryTime, and in between to see what the last sweep has appended.
       for (let sweep = 0; sweep < SWEEPS_AT_OPENING && !this.#context.lifetime.isStopped; sweep++) {
         await target.index?.follow();
         await this.#progressOf(target).expiring;
@@ -166,15 +178,61 @@ export class Eraser {
     if (time === null) return;
     const failed = (error: unknown): void => {
       if (error instanceof CorruptIndex) state.runs.isCorrupt = true;
-      else if (index!.state !== state || !partition.isLed) return;
+      else if (index!.state !== state || !partition.isLed || lifetime.isStopped) return;
       else if (error instanceof KafkaError) this.#report(target, "expiry", error.message);
       else throw error;
     };
-    progress.expiring = expireStreams(this.#context, target, index!, state, time)
+    progress.expiring = expireStreams({ context: this.#context, target, index: index!, state }, time)
       .then(() => this.#report(target, "expiry", null), failed)
       .finally(() => (progress.expiring = null));
     lifetime.track(progress.expiring);
     return progress.expiring;
+  }
+
+  /** See FrontGuard. */
+  async #beforeDeletion(topic: TopicImage, index: number, end: number): Promise<string | null> {
+    const { lifetime, store } = this.#context;
+    const target = await this.#replicaOf(topic, index);
+    if (lifetime.isStopped) return "the node or the database is closing";
+    if (target === null || end <= target.partition.log.logStartOffset) return null;
+    const [{ partition }, progress] = [target, this.#progressOf(target)];
+    const isFull = (): boolean => partition.log.retention.gate.reason !== null;
+    // It may lead next, so it waits for the leader's log start.
+    if (!partition.isLed) return isFull() ? null : `${target.name} has another leader`;
+    const carrying = this.#carry(target, end).then(async (failure) => {
+      if (failure === null || lifetime.isStopped) return failure;
+      // It may have met an append that was not committed yet.
+      await untilStable(this.#context, target, partition.log.logEndOffset);
+      return this.#carry(target, end);
+    });
+    lifetime.track(carrying);
+    const reason = await lifetime.within(CARRY_MS_MAX, carrying, () => "the key index or another partition is slow");
+    if (lifetime.isStopped) return reason;
+    const nowMs = store.clock.monotonicMs();
+    const isHeld = reason !== null && !isFull() && nowMs - (progress.heldSinceMs ??= nowMs) < HOLD_MS_MAX;
+    this.#report(target, "carry", isHeld ? reason : null);
+    if (isHeld) return reason;
+    progress.heldSinceMs = null;
+    const fields = { topic: topic.name, partition: index, before: end, reason };
+    if (reason !== null) this.#logger.warn("deleted records may have had expiries: set them again", fields);
+    return null;
+  }
+
+  /** Resolves to the reason for a failure. */
+  async #carry(target: OwnedPartition, end: number): Promise<string | null> {
+    const index = await target.whenIndex();
+    if (!index.covers(null, target.partition.lastStableOffset)) await index.follow();
+    const { state } = index;
+    try {
+      if (state === null) return `the key index of ${target.name} cannot be built`;
+      if (state.endOffset < end) return heldBack(target);
+      await carryExpiries({ context: this.#context, target, index, state }, end);
+      return null;
+    } catch (error) {
+      if (error instanceof CorruptIndex) state!.runs.isCorrupt = true;
+      else if (!(error instanceof KafkaError) && index.state === state) throw error;
+      return (error as Error).message;
+    }
   }
 
   #enqueue(target: OwnedPartition): Promise<PurgeOutcome> {
@@ -197,12 +255,13 @@ export class Eraser {
     return done;
   }
 
-  #report(target: OwnedPartition, work: "purge" | "expiry", reason: string | null): void {
+  #report(target: OwnedPartition, work: Work, reason: string | null): void {
     const [{ problems }, { index: partition, isGone, topic }] = [this.#progressOf(target), target.partition];
     if (reason === null || isGone) return void problems.delete(work);
     if (problems.get(work) === reason) return;
     problems.set(work, reason);
     if (work === "purge") this.#logger.warn("erased records are still on the disk", { topic, partition, reason });
+    else if (work === "carry") this.#logger.warn("a deletion waits for expiries", { topic, partition, reason });
     else this.#logger.warn("streams could not be expired", { topic, partition, reason });
   }
 
@@ -217,6 +276,7 @@ export class Eraser {
     return this.#progress.getOrInsertComputed(target, () => ({
       pendingSinceMs: null,
       pausedUntilMs: 0,
+      heldSinceMs: null,
       isQueued: false,
       expiring: null,
       problems: new Map(),

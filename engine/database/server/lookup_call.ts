@@ -1,5 +1,6 @@
 import { isCompacted } from "../../core/config/log_config.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
+import { KafkaError } from "../../core/model/errors.ts";
 import {
   ASK_AGAIN,
   LOOKUP_ITEMS_MAX,
@@ -20,7 +21,7 @@ import { allOf } from "../../io/async/wait.ts";
 import type { Soon } from "../../io/disk.ts";
 import { attempt } from "../../io/file_steps.ts";
 import type { AnswerOf, Call } from "../../server/kafka/call.ts";
-import { READ_TOPIC } from "../../server/security/needs.ts";
+import { ACT_IN_CLUSTER, READ_TOPIC } from "../../server/security/needs.ts";
 import { SearchKey } from "../keys/index_part.ts";
 import type { OwnedPartition } from "../owned_partition.ts";
 import type { LeaderProofs } from "./leader_proof.ts";
@@ -61,7 +62,7 @@ export class LookupCall {
     this.#served = served;
     this.#proofs = proofs;
     this.#call = call;
-    this.#queries = new Queries(served.engine);
+    this.#queries = new Queries(served.engine, served.lifetime);
     this.#turn = new Turn(call.services.clock);
   }
 
@@ -88,7 +89,7 @@ export class LookupCall {
 
   /** Resolves to a function that completes the findings. */
   async #lookUp(asked: PartitionLookup): Promise<() => Findings> {
-    const opened = this.#served.find(this.#call, asked, NEEDS);
+    const opened = this.#served.find(this.#call, asked, this.#needsOf(asked));
     const target = opened instanceof Promise ? await opened : opened;
     if (asked.role >= Role.WITNESS) return () => this.#testimony(target, asked);
     const { partition } = target;
@@ -123,6 +124,17 @@ export class LookupCall {
         results,
       };
     };
+  }
+
+  /** A broker may have no right but ClusterAction. Throws KafkaError. */
+  #needsOf({ keys, queries }: PartitionLookup): typeof NEEDS {
+    const rights = this.#call.services.access?.rightsOf(this.#call);
+    if (rights === undefined) return NEEDS;
+    const ofBrokers = queries.filter(({ kind }) => kind === QueryKind.STREAM_PART || kind === QueryKind.EXPIRE_PART);
+    if (ofBrokers.length > 0 && !rights.allow(ACT_IN_CLUSTER)) {
+      throw new KafkaError(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, "only a broker may expire streams");
+    }
+    return keys.length === 0 && ofBrokers.length === queries.length && rights.has(ACT_IN_CLUSTER) ? [] : NEEDS;
   }
 
   /** A replica that has led or followed in a later epoch has that in its log, even if it has restarted since. */

@@ -4,14 +4,17 @@ import { KafkaError } from "../../core/model/errors.ts";
 import type { RecordHeader } from "../../core/model/records.ts";
 import { NO_RECORD, QUERY_COUNT_MAX, QueryKind } from "../../core/wire/api/1004_key_lookup.ts";
 import type { FoundRecord, Query, QueryResult } from "../../core/wire/api/1004_key_lookup.ts";
+import type { Lifetime } from "../../io/async/lifetime.ts";
 import type { Soon } from "../../io/disk.ts";
 import { andThen } from "../../io/file_steps.ts";
 import { utf8Of } from "../../io/text_bytes.ts";
 import { hasDeletedTraces } from "../erasure/deleted_traces.ts";
+import { appendSteps } from "../erasure/append_steps.ts";
+import { partOf, planErasure } from "../erasure/stream_parts.ts";
+import type { KeyVersion } from "../key_lookup.ts";
 import { KeyPrefix, SearchKey, binaryOf, bytesOf } from "../keys/index_part.ts";
 import { latestRecordOf } from "../keys/latest_record.ts";
 import { readKey } from "../keys/read_key.ts";
-import type { RecordLocation } from "../keys/record_location.ts";
 import type { OwnedPartition } from "../owned_partition.ts";
 import type { FetchedRecord } from "../records.ts";
 import type { SharedEngine } from "../shared_engine.ts";
@@ -33,8 +36,10 @@ type Result = Partial<QueryResult> & Pick<QueryResult, "records">;
 export class Queries {
   byteCount = 0;
   readonly #engine: SharedEngine;
+  readonly #lifetime: Lifetime;
 
-  constructor(engine: SharedEngine) {
+  constructor(engine: SharedEngine, lifetime: Lifetime) {
+    this.#lifetime = lifetime;
     this.#engine = engine;
   }
 
@@ -70,6 +75,15 @@ export class Queries {
     if (query.kind === QueryKind.LATEST) return { records: [await this.latest(target, key, query.withRecords)] };
     if (query.kind === QueryKind.HISTORY) return this.#history(target, query, key);
     if (query.kind === QueryKind.KEYS) return this.#keys(target, query, key);
+    if (query.kind === QueryKind.STREAM_PART) {
+      const part = await partOf(target, await target.whenIndex(), key);
+      return { records: part.map((version) => (version === null ? NOTHING_FOUND : this.#located(version, null))) };
+    }
+    if (query.kind === QueryKind.EXPIRE_PART) {
+      const step = await planErasure(target, await target.whenIndex(), key, query.from);
+      await appendSteps({ store: this.#engine.store, lifetime: this.#lifetime }, target, [step]);
+      return { records: [] };
+    }
     throw invalid(`there is no query of kind ${query.kind}`);
   }
 
@@ -113,7 +127,7 @@ export class Queries {
     return { records, nextKey: bytesOf(isReverse ? rest.to! : rest.from) };
   }
 
-  #located({ isTombstone, offset, timestamp }: RecordLocation, key: Uint8Array | null): FoundRecord {
+  #located({ isTombstone, offset, timestamp }: KeyVersion, key: Uint8Array | null): FoundRecord {
     this.byteCount += RECORD_OVERHEAD_BYTES + (key?.length ?? 0);
     return { offset, timestamp, key, value: isTombstone ? null : EMPTY, headers: NO_HEADERS };
   }

@@ -33,8 +33,14 @@ export interface Expiry {
   readonly at?: number;
   /** If it is set, each write moves `at` to so many milliseconds after itself. */
   readonly after?: number;
-  /** With `after`, unless the caller has named the partition: how many the topic had. */
+  /** How many the topic had. Absent if the caller has named the partition, and then the others do not count. */
   readonly partitions?: number;
+  /** The timestamp of its first record, if a leader has appended it again. */
+  readonly setAt?: number;
+  /** By partition: `at` takes the stream's records below this offset into account. */
+  readonly ends?: Readonly<Record<number, number>>;
+  /** The stream has expired, and is being erased up to `ends`. */
+  readonly isOver?: boolean;
 }
 
 const HEADERS = [{ key: COMPANION_HEADER, value: null }];
@@ -67,10 +73,19 @@ export function objectOf(json: Uint8Array | string | null): Record<string, unkno
 
 /** Null unless the value sets a time. */
 export function expiryOf(value: Uint8Array | string | null): (Expiry & { readonly at: number }) | null {
-  const { after, at, id, partitions } = objectOf(value);
+  const { after, at, ends, id, isOver, partitions, setAt } = objectOf(value);
   if (typeof id !== "string" || !isCount(at)) return null;
-  if (after === undefined) return { id, at };
-  return isCount(after) ? { id, at, after, ...(isCount(partitions) && { partitions }) } : null;
+  if (after !== undefined && !isCount(after)) return null;
+  const hasEnds = typeof ends === "object" && ends !== null && Object.values(ends).every(isCount);
+  return {
+    id,
+    at,
+    ...(after !== undefined && { after }),
+    ...(isCount(partitions) && { partitions }),
+    ...(isCount(setAt) && { setAt }),
+    ...(hasEnds && { ends: ends as Record<number, number> }),
+    ...(isOver === true && { isOver }),
+  };
 }
 
 export function isCount(value: unknown): value is number {

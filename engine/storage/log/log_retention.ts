@@ -4,6 +4,9 @@ import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import { ignore } from "../../io/async/wait.ts";
 import type { Soon } from "../../io/disk.ts";
 import { type Steps, waitFor } from "../../io/file_steps.ts";
+import { frontGuardOf } from "../erasure/front_guard.ts";
+import type { FrontGuard } from "../erasure/front_guard.ts";
+import type { AppendGate } from "../segment/log_environment.ts";
 import { DeletedKeys } from "./deleted_keys.ts";
 import type { LogFront } from "./log_front.ts";
 import type { LogParts } from "./log_parts.ts";
@@ -34,6 +37,16 @@ export class LogRetention {
   /** Retention has moved the start of a replica to this offset, maybe before it has deleted the segments. */
   get expiredBelow(): number {
     return this.#expiredBelow;
+  }
+
+  /** Whoever moves a leader's log start asks it first. */
+  get guard(): FrontGuard | null {
+    return frontGuardOf(this.#parts.environment.expiry, this.#parts.log);
+  }
+
+  /** That of this log's directory. */
+  get gate(): Readonly<AppendGate> {
+    return this.#parts.environment.gate;
   }
 
   /** False: `enforce` has found nothing to delete by this time, and the log has been idle since. */
@@ -86,7 +99,7 @@ export class LogRetention {
     const wasOffloaded = isOffloaded(log.config);
     const expired = yield* this.#countExpired(nowMs, highWatermark);
     if (expired === 0 || !log.isOpen) return 0;
-    const due = isOffloaded(log.config) ? yield* this.#countCopied(expired) : expired;
+    const due = isOffloaded(log.config) ? yield* this.#countCopied(expired) : yield* this.#countReleased(expired);
     if (due === 0 || !log.isOpen || wasOffloaded !== isOffloaded(log.config)) return 0;
     const count = Math.min(due, countMax);
     const movesFirst = this.#parts.replica !== null && !wasOffloaded;
@@ -148,6 +161,19 @@ export class LogRetention {
     const count = isSame && log.logEndOffset === logEndOffset ? byClock : (yield* countAt(believedMs)).count;
     expiry.hold.noteLog(log, aged.isHeld || (believedMs < clockMs && count < byClock));
     return Math.min(count, untimed + aged.count);
+  }
+
+  /** A FrontGuard can hold back those that the log start has not passed. */
+  *#countReleased(expired: number): Steps<number> {
+    const [{ guard }, { log, segments }] = [this, this.#parts];
+    if (guard === null) return expired;
+    // What the guard appends must not go with them.
+    if (expired === segments.all.length) yield* waitFor(this.#parts.rollAtEnd());
+    const end = segments.all[expired]?.baseOffset;
+    if (end === undefined || !log.isOpen) return 0;
+    const isHeld = end > log.logStartOffset && (yield* waitFor(guard(end))) !== null;
+    const below = isHeld ? Math.min(end, log.logStartOffset) : end;
+    return log.isOpen ? segments.sealed.filter((_, at) => segments.all[at + 1]!.baseOffset <= below).length : 0;
   }
 
   /** For the oldest `count` segments. */

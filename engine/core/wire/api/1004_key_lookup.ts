@@ -40,6 +40,10 @@ export const QueryKind = {
   ERASURES: 4,
   /** Whether the files may still have `key` although its records are deleted. */
   DELETED_TRACES: 5,
+  /** For brokers: the last record of `key`, then those of its renewal, its expiry and its state, without values. */
+  STREAM_PART: 6,
+  /** For brokers: erases what `key` had below `from`, because an expiry in another partition has ended it there. */
+  EXPIRE_PART: 7,
 } as const;
 
 /** In place of a record's offset. */

@@ -1,6 +1,5 @@
 /** Turns erasures, expiries and closes into records, once it is their write's turn. */
 import type { RecordInput } from "../../../core/model/records.ts";
-import { spreadKey } from "../../../database/key_lookup.ts";
 import { KeyPrefix, SearchKey, bytesOf } from "../../../database/keys/index_part.ts";
 import { ABORTED } from "../../../database/keys/own_entries.ts";
 import { EXPIRY, STATE, companionKey, companionRecord } from "../../../storage/erasure/companions.ts";
@@ -24,21 +23,14 @@ async function planChange(change: StreamChange): Promise<PlacedRecord[]> {
   const nowMs = await target.leaderTimeMs();
   const targets = await targetsOf(change);
   TARGETS.set(change, targets);
-  if (action.kind === "expire" && action.after !== undefined && targets.length > 1) {
-    throw spreadKey(
-      key,
-      targets.map((each) => ({ target: each })),
-      "no partition can tell its last write",
-    );
-  }
   const recordIn = async (each: Target): Promise<RecordInput> => {
     if (action.kind === "close") return companionRecord(key.bytes, STATE, { closed: true });
     const id = await topic.erasureId(each);
     if (action.kind === "expire") {
       const { after, at } = action;
       const partitions = change.isPinned ? undefined : topic.all.length;
-      const time = after === undefined ? { at } : { at: nowMs + after, after, partitions };
-      return companionRecord(key.bytes, EXPIRY, { id, ...time });
+      const time = after === undefined ? { at } : { at: nowMs + after, after };
+      return companionRecord(key.bytes, EXPIRY, { id, ...time, partitions });
     }
     const scope = action.before === undefined ? {} : { before: action.before };
     return erasureRecord({ id, key: key.binary, ...(key instanceof KeyPrefix && { isPrefix: true }), ...scope });

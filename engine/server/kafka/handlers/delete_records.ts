@@ -10,7 +10,7 @@
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
 import { isCompacted } from "../../../core/config/log_config.ts";
-import { NO_EPOCH } from "../../../core/model/offsets.ts";
+import { NO_EPOCH, NO_OFFSET } from "../../../core/model/offsets.ts";
 import type { Offset } from "../../../core/model/offsets.ts";
 import { REMOTE_METADATA_TOPIC, isInternalTopic } from "../../../core/model/topic_name.ts";
 import { within } from "../../../io/async/wait.ts";
@@ -93,7 +93,13 @@ async function persistenceFailure(call: Call, logs: Set<Log>, timeoutMs: number)
   }
 }
 
-function deleteUpTo(topic: string, partitionIndex: number, offset: Offset, call: Call, moved: Set<Log>): Answer {
+async function deleteUpTo(
+  topic: string,
+  partitionIndex: number,
+  asked: Offset,
+  call: Call,
+  moved: Set<Log>,
+): Promise<Answer> {
   const failed = (errorCode: ErrorCode) => ({ partitionIndex, lowWatermark: -1, errorCode });
   if (isInternalTopic(topic) || topic === REMOTE_METADATA_TOPIC) {
     return failed(ErrorCode.INVALID_TOPIC_EXCEPTION);
@@ -103,6 +109,13 @@ function deleteUpTo(topic: string, partitionIndex: number, offset: Offset, call:
   const { config } = partition.log;
   const isOnlyCompacted = isCompacted(config) && !config.cleanupPolicy.includes("delete");
   if (isOnlyCompacted) return failed(ErrorCode.POLICY_VIOLATION);
+  const offset = asked === NO_OFFSET ? partition.highWatermark : asked;
+  const { guard } = partition.log.retention;
+  if (guard !== null && offset <= partition.highWatermark) {
+    const reason = await guard(offset);
+    if (!partition.isLed) return failed(ErrorCode.NOT_LEADER_OR_FOLLOWER);
+    if (reason !== null) return failed(ErrorCode.REQUEST_TIMED_OUT);
+  }
   try {
     const lowWatermark = partition.deleteRecordsBefore(offset);
     if (lowWatermark === null) return failed(ErrorCode.OFFSET_OUT_OF_RANGE);
