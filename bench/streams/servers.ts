@@ -1,4 +1,4 @@
-/** The servers of suites/streams.ts. Both fsync before they acknowledge. */
+/** The servers of suites/streams.ts. The two that store anything fsync before they acknowledge. */
 import { join } from "node:path";
 import { keepInCache } from "../../test/support/programs/obtained.ts";
 import { startPeer } from "../../test/support/programs/peer.ts";
@@ -7,6 +7,8 @@ import { bundledEntry, startMillrace } from "../load/targets.ts";
 
 export const RUST_VERSION = "0.1.5";
 const START_MS_MAX = 600_000;
+
+export type Side = "millrace" | "rust" | "empty";
 
 export interface StreamServer extends AsyncDisposable {
   readonly port: number;
@@ -28,14 +30,18 @@ export async function prepareServers(): Promise<string> {
   return join(folder, "bin/durable-streams-server");
 }
 
-export async function startServer(side: "millrace" | "rust", dir: string): Promise<StreamServer> {
+export async function startServer(side: Side, dir: string): Promise<StreamServer> {
   const [executable, port] = [await prepareServers(), freePort()];
   if (side === "millrace") {
     const settings = { flush: "commit", dirRoot: null, properties: {}, environment: {}, bunArguments: [] } as const;
     const { pid, stop } = await startMillrace({ ...settings, dir, entry: entry!, flags: ["--http-port", `${port}`] });
     return { port, pid, [Symbol.asyncDispose]: stop };
   }
-  const program = await startPeer("the Rust server", [executable, "--port", `${port}`, "--data-dir", dir], {
+  const command =
+    side === "rust"
+      ? [executable, "--port", `${port}`, "--data-dir", dir]
+      : [process.execPath, join(import.meta.dir, "empty_handler.ts"), `${port}`];
+  const program = await startPeer(`the ${side} server`, command, {
     untilReady: (started) => started.waitFor(/listening/, START_MS_MAX),
   });
   return { port, pid: program.pid, [Symbol.asyncDispose]: async () => void (await program.stop(START_MS_MAX)) };

@@ -15,10 +15,8 @@ import { inRounds, ratioOf, roundsOf } from "../pairs.ts";
 import { keepRawData } from "../raw_data.ts";
 import { appendLoad, catchUp, createStreams, fanOut, fillStream, send, urlOf } from "../streams/loads.ts";
 import { RUST_VERSION, prepareServers, startServer } from "../streams/servers.ts";
-import type { StreamServer } from "../streams/servers.ts";
+import type { Side, StreamServer } from "../streams/servers.ts";
 import { intervalText, markdownTable } from "../table.ts";
-
-type Side = (typeof SIDES)[number];
 
 interface Scenario {
   readonly titles: readonly string[];
@@ -26,7 +24,7 @@ interface Scenario {
   run(): Promise<number[][][]>;
 }
 
-const SIDES = ["millrace", "rust"] as const;
+const SIDES: readonly Side[] = ["millrace", "rust"];
 const [STREAMS, FOLLOWERS, EVENTS] = [1_000, 1_000, 100];
 const LONG_STREAMS = [
   { count: 200_000, bytes: 256 },
@@ -60,14 +58,15 @@ function told(side: Side, figures: number[]): number[] {
 async function paired(
   prepare: (server: StreamServer) => Promise<unknown>,
   measure: (server: StreamServer, round: number) => Promise<number[]>,
+  sides = SIDES,
 ): Promise<number[][][]> {
   await using stack = new AsyncDisposableStack();
   const servers = new Map<Side, StreamServer>();
-  for (const side of SIDES) {
+  for (const side of sides) {
     const dir = stack.adopt(newDir(null, side), removeDir);
     await prepare(servers.set(side, stack.use(await startServer(side, dir))).get(side)!);
   }
-  return await inRounds(SIDES, { rounds, warmRounds: () => 2 }, async (side, round) =>
+  return await inRounds(sides, { rounds, warmRounds: () => 2 }, async (side, round) =>
     told(side, await measure(servers.get(side)!, round)),
   );
 }
@@ -115,6 +114,7 @@ const SCENARIOS: Record<string, Scenario> = {
       paired(
         (server) => createStreams(server, "s", STREAMS),
         (server) => appendLoad(server, "s", STREAMS, seconds),
+        [...SIDES, "empty"],
       ),
   },
   "fan-out": {
@@ -139,14 +139,14 @@ for (const [scenario, { run, titles }] of Object.entries(SCENARIOS)) {
   if (!new RegExp(values.only ?? "", "i").test(scenario)) continue;
   console.error(scenario);
   const samples = await run();
-  report.push({ scenario, titles, sides: SIDES, samples });
+  report.push({ scenario, titles, sides: [...SIDES, "empty"].slice(0, samples.length), samples });
   for (const [at, title] of titles.entries()) {
-    const [ours, peer] = samples.map((side) => side.map((figures) => figures[at]!));
+    const [ours, peer, empty] = samples.map((side) => side.map((figures) => figures[at]!));
     const versus = peer === undefined ? ["", ""] : [shortNumber(median(peer)), intervalText(ratioOf(ours!, peer))];
-    rows.push([title, shortNumber(median(ours!)), ...versus]);
+    rows.push([title, shortNumber(median(ours!)), ...versus, empty ? shortNumber(median(empty)) : ""]);
   }
 }
-const head = ["", "Millrace", "Rust server", "Ratio"];
+const head = ["", "Millrace", "Rust server", "Ratio", "Empty handler"];
 keepRawData({ table: { head, rows }, peer: { "durable-streams": RUST_VERSION }, report });
 console.log(values.json === true ? JSON.stringify(report) : markdownTable(head, rows));
 process.exit(0);

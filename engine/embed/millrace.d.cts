@@ -293,7 +293,8 @@ export interface PurgeResult {
 }
 
 export interface PurgeRemainder {
-    readonly partition: number;
+    /** Null for what a node may have left of replicas that it once had. */
+    readonly partition: number | null;
     readonly nodeId: number;
     readonly reason: string;
 }

@@ -121,8 +121,8 @@ export class TieredReplica {
 
   /** Resolves once this leader may write to the store, and has surveyed it. */
   async confirmLeader(): Promise<void> {
-    const isOwner = await this.#owner().poll(false);
-    if (!isOwner) throw new ObjectStoreError("this node only reads from the store");
+    // A node that has just started may not have asked yet.
+    if (!(await this.#owner().poll(false))) await this.#owner().confirm();
     await this.history.reconcile();
     await this.#owner().confirm();
     await this.history.saveNote();

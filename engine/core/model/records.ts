@@ -461,8 +461,21 @@ function writeField(bytes: Uint8Array, at: number, field: Uint8Array | null | un
 
 const NO_HEADERS_ENCODED = Uint8Array.of(0);
 
+/** Headers that many records share and nobody changes, so that they are encoded once. */
+export class FixedHeaders extends Array<RecordHeader> {
+  static override readonly [Symbol.species] = Array;
+  readonly encoded: Uint8Array;
+
+  constructor(headers: readonly RecordHeader[]) {
+    super();
+    this.push(...headers);
+    this.encoded = encodeHeaders(headers);
+  }
+}
+
 function encodeHeaders(headers: readonly RecordHeader[] | undefined): Uint8Array {
   if (headers === undefined || headers.length === 0) return NO_HEADERS_ENCODED;
+  if (headers instanceof FixedHeaders) return headers.encoded;
   const keys = headers.map((header) => utf8.encode(header.key));
   let size = sizeOfUvarint(headers.length * 2);
   headers.forEach((header, index) => {

@@ -45,9 +45,9 @@ export class IndexState {
   readonly ledger: ErasureLedger;
   endOffset: number;
   readonly #vacant = new VacantRanges();
-  /** Found since the runs last changed, as a purge makes them. */
+  /** Found since the last rewrite of the runs. */
   readonly #companions = new Map<BinaryKey, RecordLocation | null>();
-  #companionsOf: unknown = null;
+  #companionsOf = 0;
   #memtable = new Memtable();
   #lastBatch: BatchMark | null;
   #unsavedBytes = 0;
@@ -76,8 +76,8 @@ export class IndexState {
   /** Each append over HTTP has a condition on a companion, which lies in an old run. */
   #latestCompanion(key: CompanionKey): RecordLocation | null {
     const known = this.#companions;
-    if (known.size === COMPANIONS_MAX || this.#companionsOf !== this.runs.runs) known.clear();
-    this.#companionsOf = this.runs.runs;
+    if (known.size === COMPANIONS_MAX || this.#companionsOf !== this.runs.rewriteCount) known.clear();
+    this.#companionsOf = this.runs.rewriteCount;
     let found = known.get(key.binary);
     if (found === undefined) known.set(key.binary, (found = this.#latestStored(key)));
     return found;

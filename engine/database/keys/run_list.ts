@@ -29,6 +29,8 @@ export class RunList {
   /** Entries below this offset may have been dropped, because the log had deleted their records. */
   forgottenBelow: number;
   isCorrupt = false;
+  /** Unlike a merge, a rewrite changes what lookups find. */
+  rewriteCount = 0;
   /** Only the index in use is saved, not one that is being rebuilt or has been replaced. */
   isSaved = false;
   readonly #parts: IndexParts;
@@ -90,7 +92,10 @@ export class RunList {
       for (const run of runs) if (!(await this.#merge([run], partition.log.logStartOffset, change))) return false;
       return true;
     };
-    const rewriting = rewriteAll().finally(() => runs.forEach((run) => this.#merging.delete(run)));
+    const rewriting = rewriteAll().finally(() => {
+      for (const run of runs) this.#merging.delete(run);
+      this.rewriteCount++;
+    });
     this.#lifetime.track(rewriting);
     const isDone = await rewriting;
     this.save();

@@ -1,3 +1,4 @@
+import { FixedHeaders } from "../../core/model/records.ts";
 import type { RecordHeader } from "../../core/model/records.ts";
 import type { SearchKey } from "../../database/keys/index_part.ts";
 import type { Watch } from "../../database/keys/pending_keys.ts";
@@ -236,5 +237,6 @@ export class StoredStream {
 }
 
 function headersOf(contentType: string): readonly RecordHeader[] {
-  return mediaTypeOf(contentType) === JSON_TYPE ? NONE : [{ key: TYPE_HEADER, value: utf8Of(contentType) }];
+  if (mediaTypeOf(contentType) === JSON_TYPE) return NONE;
+  return new FixedHeaders([{ key: TYPE_HEADER, value: utf8Of(contentType) }]);
 }

@@ -527,7 +527,8 @@ interface PurgeResult {
 }
 
 interface PurgeRemainder {
-    readonly partition: number;
+    /** Null for what a node may have left of replicas that it once had. */
+    readonly partition: number | null;
     readonly nodeId: number;
     readonly reason: string;
 }
