@@ -30,8 +30,7 @@ export class NextPages {
 
   /** Calls the listener once, and not before it returns. */
   follow(after: Page, listener: PageListener): Cancel {
-    const { name, target, topic } = after.stream;
-    const id = `${topic.stored.id} ${target.index} ${after.next} ${name.key ?? ""}`;
+    const { id } = after;
     let wait = this.#waits.get(id);
     if (wait === undefined) {
       const started: Wait = (wait = { listeners: new Set([listener]), interrupt() {} });

@@ -23,6 +23,8 @@ export class Page {
   readonly isUpToDate: boolean;
   /** Null if it has no records. */
   readonly content: Uint8Array | null;
+  #place: Page | null = null;
+  #id: string | null = null;
   #dataEvent: string | null = null;
   #events: { readonly cursor: number; readonly bytes: Uint8Array } | null = null;
 
@@ -62,7 +64,13 @@ export class Page {
 
   /** All that a follower needs to go on, without the memory of the content. */
   get place(): Page {
-    return this.content === null ? this : new Page(this.stream, this.next, this.isUpToDate, []);
+    return this.content === null ? this : (this.#place ??= new Page(this.stream, this.next, this.isUpToDate, []));
+  }
+
+  /** The same for all pages after which the same records follow. */
+  get id(): string {
+    const { name, target, topic } = this.stream;
+    return (this.#id ??= `${topic.stored.id} ${target.index} ${this.next} ${name.key ?? ""}`);
   }
 
   get isClosed(): boolean {
