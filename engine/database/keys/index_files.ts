@@ -20,6 +20,7 @@ import type { RunSummary } from "./runs/run.ts";
 import { CorruptIndex, FileStore, MemoryStore } from "./runs/run_store.ts";
 import type { RunStore } from "./runs/run_store.ts";
 
+/** Earlier formats are rebuilt: they lack the entries of erasures and aborted records, which a purge needs. */
 const FORMAT = 3;
 const CRC_BYTES = 4;
 /** In format 1 this file holds the whole index. */

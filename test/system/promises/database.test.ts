@@ -9,9 +9,8 @@ import { RELEASES, unpacked } from "./unpacked.ts";
 
 describe.each(RELEASES.slice(3))("a database of %s", (release) => {
   const golden = unpacked<DatabaseInventory>(release, "database");
-  const isOrdered = release !== "ca4ec91c";
 
-  test(`has its records, keys and positions, and ${isOrdered ? "keeps its" : "gets"} ordered key indexes`, async () => {
+  test("has its records, keys and positions, and gets key indexes of format 3 once", async () => {
     const saved = indexFiles(golden.dir);
     expect(saved).toHaveLength(4);
     await using database = await openDatabase(golden.dir);
@@ -19,7 +18,7 @@ describe.each(RELEASES.slice(3))("a database of %s", (release) => {
     await database.close();
     const current = indexFiles(golden.dir);
     const keptRuns = current.filter((path) => path.includes("keys-") && saved.includes(path));
-    expect([current.length, keptRuns.length, indexFormats(golden.dir)]).toEqual([4, isOrdered ? 2 : 0, [2, 2]]);
+    expect([current.length, keptRuns.length, indexFormats(golden.dir)]).toEqual([4, 0, [3, 3]]);
     await using again = await openDatabase(golden.dir);
     expect([await readDatabase(again), indexFiles(golden.dir)]).toEqual([golden.found, current]);
   });

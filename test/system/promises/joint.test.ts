@@ -1,4 +1,4 @@
-/** A killed database's key indexes, joint commits and journal receipts stay valid. `golden_joint.ts` makes it. */
+/** A killed database's joint commits and journal receipts stay valid. `golden_joint.ts` makes it. */
 import { describe, expect, test } from "bun:test";
 import { cpSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -60,11 +60,13 @@ describe.each(RELEASES.slice(4))("a killed database of %s", (release) => {
     for (const path of segments) expect(receipts.split(path).length - 1).toBe(TRANSFERS);
   });
 
-  test("keeps its ordered key indexes, and adds the later commits to them", async () => {
+  test("gets key indexes of format 3 once, with the commits that its own lack", async () => {
     const dir = copy();
     expect(indexFormats(dir)).toEqual([2, 2]);
     expect(await ledgerIn(dir)).toEqual(golden.found.afterLast);
-    expect(indexFiles(dir)).toEqual(indexFiles(golden.dir));
+    const current = indexFiles(dir);
+    expect([current.length, indexFormats(dir)]).toEqual([indexFiles(golden.dir).length, [3, 3]]);
+    expect([await ledgerIn(dir), indexFiles(dir)]).toEqual([golden.found.afterLast, current]);
   });
 
   test.each([
