@@ -176,7 +176,9 @@ test("the examples of docs/develop/embedding.md run in order", async () => {
   const outputs: string[] = [];
   for (const { text } of blocksOf(readPage("docs/develop/embedding.md"), "ts"))
     outputs.push(await outputOf("app.mts", text));
-  expect(outputs.join("")).toMatch(/^paid\n0 placed\n1 paid\nsend invoice\nstop\n\S+ serves jobs and orders\n$/);
+  expect(outputs.join("")).toMatch(
+    /^paid\n0 placed\n1 paid\nsend invoice\nstop\nnull\ngone\n\S+ serves jobs and orders\n$/,
+  );
 });
 
 test("a backup written by Node.js restores", async () => {
