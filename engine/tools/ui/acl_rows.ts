@@ -4,7 +4,7 @@ import { ResourceType, SUBJECT_ACL_PREFIX, WILDCARD, coveredBy, includesOperatio
 import type { Acl } from "../../core/model/acl.ts";
 import { isInRange } from "../../core/model/cidr.ts";
 import type { AuthorizerSettings } from "../../core/config/authorizer_settings.ts";
-import type { AclChange, AclRow } from "./browser/api.ts";
+import type { AclChange, AclRow } from "./browser/access_api.ts";
 import { Refusal } from "./refusal.ts";
 
 type Codes = Readonly<Record<string, number>>;

@@ -3,7 +3,7 @@ import type { ListenerSettings } from "../../core/config/listener.ts";
 import { MECHANISMS } from "../../core/config/listener_security.ts";
 import type { MechanismName } from "../../core/config/listener_security.ts";
 import type { TlsSettings } from "../../core/config/tls_settings.ts";
-import type { Session } from "./browser/api.ts";
+import type { Session } from "./browser/access_api.ts";
 
 /** The listener through which the web UI connects to its broker, and how users must authenticate. */
 export interface Entrance {

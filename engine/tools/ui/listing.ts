@@ -1,5 +1,5 @@
 import type { Cluster } from "../../cluster/client/cluster.ts";
-import type { ListQuery, Listed } from "./browser/api.ts";
+import type { ListQuery, Listed } from "./browser/list_api.ts";
 import type { RequestContext } from "./request_context.ts";
 import type { Clock } from "../../io/clock.ts";
 import { sortSteps } from "../../core/base/sort_steps.ts";

@@ -1,6 +1,6 @@
 import type { Turn } from "../../io/async/turn.ts";
 import type { RecordHeader, StoredRecord } from "../../core/model/records.ts";
-import type { Excerpt } from "./browser/api.ts";
+import type { Excerpt } from "./browser/message_api.ts";
 import { jsonPatternOf } from "./json_pattern.ts";
 import type { JsonPattern } from "./json_pattern.ts";
 

@@ -6,7 +6,8 @@ import { REMOTE_METADATA_TOPIC, SCHEMAS_TOPIC, isInternalTopic } from "../../cor
 import { deleteRecordsRequest, deleteRecordsResponse } from "../../core/wire/api/21_delete_records.ts";
 import { DELETE_TOPIC } from "../../server/security/needs.ts";
 import { EARLIEST, LATEST } from "../client/offsets.ts";
-import type { ApiRequest, PurgePlan, PurgeRange } from "./browser/api.ts";
+import type { ApiRequest } from "./browser/api.ts";
+import type { PurgePlan, PurgeRange } from "./browser/message_api.ts";
 import { offsetsOf } from "./leaders.ts";
 import { Refusal } from "./refusal.ts";
 import { topicFor, unheard } from "./request_context.ts";

@@ -6,7 +6,7 @@ import { CompressionError } from "../../core/model/compression.ts";
 import { RecordsError } from "../../core/model/records.ts";
 import type { StoredRecord } from "../../core/model/records.ts";
 import type { Part } from "../client/registry/record_codec.ts";
-import type { Excerpt, Found, MessageQuery, MessageRow, SearchRange } from "./browser/api.ts";
+import type { Excerpt, Found, MessageQuery, MessageRow, SearchRange } from "./browser/message_api.ts";
 import { RecordFields, parsePath } from "./field_paths.ts";
 import type { FieldPath } from "./field_paths.ts";
 import { offsetsOf } from "./leaders.ts";

@@ -5,7 +5,8 @@ import type { KafkaConfig, Message } from "kafkajs";
 import { Cluster } from "../../../engine/cluster/client/cluster.ts";
 import { commit } from "../../../engine/tools/client/group_commit.ts";
 import { SystemClock } from "../../../engine/io/clock.ts";
-import type { ApiResponse, Api, ApiRequest, MessageQuery, MessageRow } from "../../../engine/tools/ui/browser/api.ts";
+import type { ApiResponse, Api, ApiRequest } from "../../../engine/tools/ui/browser/api.ts";
+import type { MessageQuery, MessageRow } from "../../../engine/tools/ui/browser/message_api.ts";
 import { Program } from "../programs/process.ts";
 
 export const FROM_SOURCES = [process.execPath, join(import.meta.dir, "../../../engine/cli/main.ts")];

@@ -3,7 +3,8 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, setDefaultTimeou
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { AclChange, ExportQuery, Exported, NewMessage } from "../../../engine/tools/ui/browser/api.ts";
+import type { AclChange } from "../../../engine/tools/ui/browser/access_api.ts";
+import type { ExportQuery, Exported, NewMessage } from "../../../engine/tools/ui/browser/message_api.ts";
 import { SECURED } from "../../support/broker/secured.ts";
 import { certificatePath } from "../../support/certificates.ts";
 import { printed } from "../../support/cli/harness.ts";

@@ -1,4 +1,4 @@
-import type { AclChange, AclRow } from "./api.ts";
+import type { AclChange, AclRow } from "./access_api.ts";
 import { changeDialog } from "./dialogs.ts";
 import { h } from "./dom.ts";
 import type { Child } from "./dom.ts";

@@ -1,5 +1,5 @@
 /** The columns of a topic's messages. The browser remembers a user's choice for each topic. */
-import type { TopicFields } from "./api.ts";
+import type { TopicFields } from "./message_api.ts";
 import { form, openDialog } from "./dialogs.ts";
 import { h, show } from "./dom.ts";
 import { button, failure, field, loading } from "./parts.ts";

@@ -1,4 +1,4 @@
-import type { ExportQuery, MessageQuery, MessageRow, SearchRange } from "./api.ts";
+import type { ExportQuery, MessageQuery, MessageRow, SearchRange } from "./message_api.ts";
 import { download } from "./bytes.ts";
 import { form, openDialog } from "./dialogs.ts";
 import { h, show } from "./dom.ts";

@@ -1,4 +1,4 @@
-import type { NewHeader as Header } from "./api.ts";
+import type { NewHeader as Header } from "./message_api.ts";
 import { jsonWords } from "./format.ts";
 
 /** An object, or pairs as `consume --json` prints them. `s` is a string, `v` any other value. */

@@ -1,4 +1,4 @@
-import type { Session } from "./api.ts";
+import type { Session } from "./access_api.ts";
 import { form, tokenField } from "./dialogs.ts";
 import { h } from "./dom.ts";
 import type { Child } from "./dom.ts";

@@ -1,6 +1,6 @@
 /** The shell of the web UI: routing, navigation, keyboard shortcuts and theme. */
 import { aclsView } from "./acls.ts";
-import type { Session } from "./api.ts";
+import type { Session } from "./access_api.ts";
 import { clusterView } from "./cluster.ts";
 import { changeDialog, openDialog } from "./dialogs.ts";
 import { h, show, svg } from "./dom.ts";

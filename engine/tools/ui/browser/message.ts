@@ -1,4 +1,4 @@
-import type { Decoding, WholeMessage } from "./api.ts";
+import type { Decoding, WholeMessage } from "./message_api.ts";
 import { bytesOf, download, printableText } from "./bytes.ts";
 import { openDialog } from "./dialogs.ts";
 import { h, show } from "./dom.ts";

@@ -1,4 +1,4 @@
-import type { Excerpt, Found, MessageQuery, MessageRow } from "./api.ts";
+import type { Excerpt, Found, MessageQuery, MessageRow } from "./message_api.ts";
 import { PLAIN_COLUMNS, columnsDialog, columnsOf } from "./columns.ts";
 import { h, show } from "./dom.ts";
 import type { Child } from "./dom.ts";

@@ -1,4 +1,4 @@
-import type { Decoded, Decoding, Encoding, SubjectCheck } from "./api.ts";
+import type { Decoded, Decoding, Encoding, SubjectCheck } from "./message_api.ts";
 import { base64Of, bytesOf, printableText } from "./bytes.ts";
 import { h, show } from "./dom.ts";
 import type { Child } from "./dom.ts";

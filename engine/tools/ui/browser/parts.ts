@@ -1,5 +1,5 @@
 /** Components shared by all views. */
-import type { ListQuery, Listed } from "./api.ts";
+import type { ListQuery, Listed } from "./list_api.ts";
 import { h, show } from "./dom.ts";
 import type { Child } from "./dom.ts";
 import { count, localTime } from "./format.ts";

@@ -1,4 +1,4 @@
-import type { NewMessage, Original, WholeMessage } from "./api.ts";
+import type { NewMessage, Original, WholeMessage } from "./message_api.ts";
 import { bytesOf, printableText } from "./bytes.ts";
 import { changeDialog } from "./dialogs.ts";
 import { h, show } from "./dom.ts";

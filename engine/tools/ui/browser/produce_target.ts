@@ -1,4 +1,4 @@
-import type { NewMessage } from "./api.ts";
+import type { NewMessage } from "./message_api.ts";
 import { h } from "./dom.ts";
 import type { Child } from "./dom.ts";
 import type { PartInput } from "./part_input.ts";

@@ -1,4 +1,4 @@
-import type { PurgePlan, PurgeRange } from "./api.ts";
+import type { PurgePlan, PurgeRange } from "./message_api.ts";
 import { changeDialog } from "./dialogs.ts";
 import { h, show } from "./dom.ts";
 import type { Child } from "./dom.ts";

@@ -1,4 +1,5 @@
-import type { ApiResponse, Api, ApiRequest, Session } from "./api.ts";
+import type { Session } from "./access_api.ts";
+import type { ApiResponse, Api, ApiRequest } from "./api.ts";
 
 /** The token is in localStorage, because browsers send cookies to every port of a host and on cross-site requests. */
 const TOKEN_KEY = "millrace.token";

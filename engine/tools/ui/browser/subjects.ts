@@ -1,4 +1,4 @@
-import type { SubjectRow, SubjectView } from "./api.ts";
+import type { SubjectRow, SubjectView } from "./message_api.ts";
 import { download } from "./bytes.ts";
 import { h, show } from "./dom.ts";
 import type { Child } from "./dom.ts";

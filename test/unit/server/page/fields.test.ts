@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import type { StoredRecord } from "../../../../engine/core/model/records.ts";
 import { aclsOf, managesAcls, rowOf } from "../../../../engine/tools/ui/acl_rows.ts";
-import type { AclChange } from "../../../../engine/tools/ui/browser/api.ts";
+import type { AclChange } from "../../../../engine/tools/ui/browser/access_api.ts";
 import { lineDiff } from "../../../../engine/tools/ui/browser/line_diff.ts";
 import { RecordFields, parsePath } from "../../../../engine/tools/ui/field_paths.ts";
 
