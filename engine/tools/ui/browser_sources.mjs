@@ -25,8 +25,11 @@ import place from "./browser/place.ts" with { type: "text" };
 import produce from "./browser/produce.ts" with { type: "text" };
 import produce_target from "./browser/produce_target.ts" with { type: "text" };
 import purge from "./browser/purge.ts" with { type: "text" };
+import queue from "./browser/queue.ts" with { type: "text" };
+import queues from "./browser/queues.ts" with { type: "text" };
 import reset from "./browser/reset.ts" with { type: "text" };
 import server from "./browser/server.ts" with { type: "text" };
+import setting_dialog from "./browser/setting_dialog.ts" with { type: "text" };
 import settings from "./browser/settings.ts" with { type: "text" };
 import subjects from "./browser/subjects.ts" with { type: "text" };
 import topic from "./browser/topic.ts" with { type: "text" };
@@ -61,8 +64,11 @@ export const SCRIPTS = {
   produce,
   produce_target,
   purge,
+  queue,
+  queues,
   reset,
   server,
+  setting_dialog,
   settings,
   subjects,
   topic,

@@ -4,6 +4,7 @@ import { createTopic, deleteGroup, deleteTopic } from "./changes.ts";
 import { findGroups, planReset, reset, showGroup } from "./groups.ts";
 import { MESSAGE_ROUTES } from "./message_routes.ts";
 import { describeCluster, overview } from "./nodes.ts";
+import { QUEUE_ROUTES } from "./queue_routes.ts";
 import { PARTITIONS_MAX, count, list, name, partition, topic } from "./route.ts";
 import type { Routes, SessionCall } from "./route.ts";
 import { changeSetting, listSettings } from "./settings.ts";
@@ -16,6 +17,7 @@ const move = record<Move>({ topic, partition, from: whole(0, 2 ** 63), to: count
 export const ROUTES: Routes<Exclude<keyof Api, SessionCall>> = {
   ...ACCESS_ROUTES,
   ...MESSAGE_ROUTES,
+  ...QUEUE_ROUTES,
   overview: { kind: "look", serve: overview, fields: { since: count } },
   cluster: { kind: "look", serve: describeCluster, fields: {} },
   leaders: { kind: "look", serve: listLeaders, fields: { ...list, sort: oneOf("name", "partitions") } },

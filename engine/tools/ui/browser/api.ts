@@ -1,9 +1,10 @@
 import type { AccessApi } from "./access_api.ts";
 import type { ListQuery, Listed, Nothing } from "./list_api.ts";
 import type { MessageApi } from "./message_api.ts";
+import type { QueueApi } from "./queue_api.ts";
 
 /** The requests and responses of `POST api/NAME`. Contains only types, because browser and server both import it. */
-export interface Api extends AccessApi, MessageApi {
+export interface Api extends AccessApi, MessageApi, QueueApi {
   overview(request: { since: number }): Overview;
   cluster(request: Nothing): ClusterView;
   leaders(request: ListQuery): Listed<{ name: string; count: number; partitions: readonly Placement[] }>;

@@ -14,6 +14,9 @@ export interface View {
 export const events = new EventTarget();
 let session: Session | null = null;
 
+/** No response arrived, so the broker may or may not have carried out the call. */
+export class NoResponse extends Error {}
+
 export async function call<Name extends keyof Api>(
   name: Name,
   request: ApiRequest<Name>,
@@ -22,7 +25,7 @@ export async function call<Name extends keyof Api>(
   const token = localStorage.getItem(TOKEN_KEY);
   const headers = { "Content-Type": "application/json", ...(token && { Authorization: `Bearer ${token}` }) };
   const response = await fetch(`api/${name}`, { method: "POST", headers, body: JSON.stringify(request), signal }).catch(
-    () => Promise.reject(new Error("The broker does not respond.")),
+    () => Promise.reject(new NoResponse("The broker does not respond.")),
   );
   if (response.ok) return (await response.json()) as ApiResponse<Name>;
   if (response.status === 401 && name !== "login" && name !== "session") await renewSession();
