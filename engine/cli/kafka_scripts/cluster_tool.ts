@@ -4,7 +4,7 @@ import { UsageError } from "../../core/model/errors.ts";
 import { describeCluster } from "../../cluster/client/described_quorum.ts";
 import { unregisterBrokerRequest, unregisterBrokerResponse } from "../../core/wire/api/64_unregister_broker.ts";
 import { printApiVersions } from "../../tools/admin/cluster/broker_api_versions.ts";
-import { allBrokers } from "../../tools/admin/cluster/brokers.ts";
+import { allBrokers } from "../../tools/client/brokers.ts";
 import { unregisterController } from "../../tools/admin/cluster/unregister_controller.ts";
 import type { Command, Flags } from "../../tools/shell/command.ts";
 import { CONNECTION_FLAGS, withCluster } from "../../tools/shell/connection_flags.ts";

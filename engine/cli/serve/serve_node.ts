@@ -39,6 +39,7 @@ import { NodeStatus } from "./node_status.ts";
 import { controllerLine, readyLines } from "./ready_lines.ts";
 import type * as RegistryFlags from "./registry_flags.ts";
 import { markSecured } from "./secured_directory.ts";
+import type { Host } from "../../tools/ui/pulse.ts";
 import { planPage, servePage } from "./serve_page.ts";
 import type { PageAddress } from "./serve_page.ts";
 import type * as StreamPorts from "./streams/stream_port.ts";
@@ -88,6 +89,8 @@ export interface NodeOwner {
   ready(node: ReadyNode): void;
   /** The cluster has unregistered the node, which now stops. */
   removed?(node: Node): void;
+  /** Asks the other brokers of the machine for the web UI. */
+  readonly neighbours?: Host["neighbours"];
 }
 
 /** Resolves to the exit code. */
@@ -197,7 +200,7 @@ async function serveAs(config: BrokerConfig, run: Run, joinGraceMs = 0): Promise
     (require("./machine/missing_slots.ts") as typeof MissingSlots).watchMissingSlots(broker!.store, dirs, logger);
   }
   status.inService();
-  const page = pagePlan === null || broker === null ? null : servePage(pagePlan, broker, probe);
+  const page = pagePlan === null || broker === null ? null : servePage(pagePlan, broker, probe, owner.neighbours);
   const stopTelling = tellUnheard(logger);
   const head = broker === null ? controllerLine(config, dirs[0]) : readyLines(broker, config, dirs);
   const services = [znodes?.line, registry && `registry: ${registry.url}\n`, streams?.line, page?.line];

@@ -13,6 +13,7 @@ import { entranceOf } from "../../tools/ui/entrance.ts";
 import type { Entrance } from "../../tools/ui/entrance.ts";
 import type * as Pages from "../../tools/ui/page.ts";
 import { PAGE_LIMITS, processUse } from "../../tools/ui/page_host.ts";
+import type { Host } from "../../tools/ui/pulse.ts";
 import type { Flags } from "../../tools/shell/command.ts";
 import { DEFAULT_HOST } from "../../tools/shell/listener_flags.ts";
 import type * as RegistryFiles from "../../tools/shell/registry_file.ts";
@@ -103,7 +104,7 @@ function externalRegistryOf(flags: Flags): RegistrySettings | null {
 }
 
 /** Must run after all other ports are bound. Returns null if no port is available; the broker then has no web UI. */
-export function servePage(plan: PagePlan, broker: Broker, net: Net): ServedPage | null {
+export function servePage(plan: PagePlan, broker: Broker, net: Net, neighbours: Host["neighbours"]): ServedPage | null {
   const { externalRegistry, host } = plan;
   const { listeners } = broker.store.config;
   const entrance = entranceNow(broker, host);
@@ -122,6 +123,7 @@ export function servePage(plan: PagePlan, broker: Broker, net: Net): ServedPage 
         names,
         version: releaseVersion(),
         use: processUse,
+        neighbours,
         externalRegistry,
       });
       pageEntrance = now;

@@ -29,7 +29,7 @@ const THREAD_POOLS: ReadonlySet<string> = new Set([
 const STORE_OF_KEYS = /^ssl\.(key\.password$|keystore\.|truststore\.)/;
 
 /** May be set while running, but only to what they are: everything else would be a lie. */
-const FIXED: ReadonlySet<string> = new Set([
+export const FIXED: ReadonlySet<string> = new Set([
   "config.providers",
   "listener.security.protocol.map",
   "listeners",

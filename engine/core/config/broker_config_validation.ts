@@ -133,7 +133,7 @@ function* cleanerOf(config: ConfigToValidate): Iterable<Contradiction> {
 const NEVER_ZERO = /^(listener\.name\.[^.]+\.)?(max\.connections|max\.connection\.creation\.rate)$/;
 
 /** Brackets around an IPv6 address are optional. */
-const ADDRESS_AND_COUNT = /^\s*(?:\[([\w%.:]+)\]|([\w%.:-]+))\s*:\s*(\d{1,10})\s*$/;
+export const ADDRESS_AND_COUNT = /^\s*(?:\[([\w%.:]+)\]|([\w%.:-]+))\s*:\s*(\d{1,10})\s*$/;
 
 /** Rejects limits that block all connections, because reverting them would require a connection. */
 function* connectionsOf(config: ConfigToValidate): Iterable<Contradiction> {

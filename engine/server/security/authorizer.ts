@@ -152,6 +152,11 @@ function advance(steps: Iterator<void>, count: number): boolean {
 const NAMES_OF_TYPES = namesOf(ResourceType);
 const NAMES_OF_OPERATIONS = namesOf(Operation);
 
+/** As in "WRITE on TOPIC". */
+export function needText({ operation, type }: Need): string {
+  return `${NAMES_OF_OPERATIONS.get(operation)} on ${NAMES_OF_TYPES.get(type)}`;
+}
+
 function namesOf(codes: Readonly<Record<string, number>>): ReadonlyMap<number, string> {
   return new Map(Object.entries(codes).map(([name, code]) => [code, name]));
 }

@@ -25,7 +25,7 @@ import {
   listTransactionsRequest, listTransactionsResponse,
 } from "../../core/wire/api/66_list_transactions.ts";
 import type { ValueOf } from "../../core/wire/schema.ts";
-import { allBrokers } from "./cluster/brokers.ts";
+import { allBrokers } from "../client/brokers.ts";
 import type { Command, Flags, Terminal } from "../shell/command.ts";
 import { CONNECTION_FLAGS, existingTopic, withCluster } from "../shell/connection_flags.ts";
 import { tableText } from "../shell/table.ts";

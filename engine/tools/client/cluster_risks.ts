@@ -29,7 +29,8 @@ export interface BrokerState extends HostedBroker {
 }
 
 export interface PartitionState {
-  readonly topic: string;
+  /** Null if the user may not learn its name. */
+  readonly topic: string | null;
   readonly partition: number;
   /** -1 if there is no leader. */
   readonly leader: number;
@@ -156,7 +157,7 @@ function* partitionRisks(state: ClusterState): Generator<Risk> {
   const single = led.filter(({ replicas }) => replicas.length === 1);
   if (single.length > 0) {
     const what = `${counted(single)} one replica: when its broker stops, reads and writes fail`;
-    const topic = `--topic ${single[0]!.topic} --replication-factor ${Math.min(services, 3)}`;
+    const topic = `--topic ${single[0]!.topic ?? "NAME"} --replication-factor ${Math.min(services, 3)}`;
     yield { kind: "at risk", what, advice: `for each topic \`millrace topics --alter ${topic}\`` };
   }
   const tight = led.filter(
@@ -252,9 +253,12 @@ function replicaAdvice(partitions: readonly PartitionState[], state: ClusterStat
 
 /** "partition a-0 has", "3 partitions (a-0, a-1, b-0) have" */
 function counted(partitions: readonly PartitionState[]): string {
-  const names = partitions.slice(0, NAMES_SHOWN_MAX).map(({ partition, topic }) => `${topic}-${partition}`);
-  if (partitions.length > NAMES_SHOWN_MAX) names.push("...");
+  const named = partitions.filter(({ topic }) => topic !== null);
+  const names = named.slice(0, NAMES_SHOWN_MAX).map(({ partition, topic }) => `${topic}-${partition}`);
+  if (named.length > NAMES_SHOWN_MAX) names.push("...");
   const { length } = partitions;
+  if (named.length === 0 && length === 1) return "a partition of a topic that you may not describe has";
+  if (named.length < length) names.push(`${length - named.length} in topics that you may not describe`);
   return length === 1 ? `partition ${names[0]} has` : `${length} partitions (${names.join(", ")}) have`;
 }
 

@@ -12,17 +12,16 @@ import { describeQuorum, hasFixedVoters, isFollowing } from "../../cluster/clien
 const QUORUM_MS_MAX = 5_000;
 const AUTO_GROW = "controller.quorum.auto.grow.enable";
 
+type BrokerStatus = "in service" | "draining" | "drained" | "no response" | "not there";
+
 export interface State extends ClusterState {
   readonly clusterId: string | null;
+  /** Some topics are missing from `partitions`, because the user may not describe them. Defaults to false. */
+  readonly hasHiddenTopics?: boolean;
   readonly brokers: readonly (BrokerState & { readonly address: string | null })[];
 }
 
-/** Resolves to null if the controllers do not respond in time. */
-export async function quorumOf(cluster: Cluster): Promise<QuorumState | null> {
-  return (await queryQuorum(cluster)).quorum;
-}
-
-/** Like `quorumOf`, but also reports whether a null result is due to missing permissions. */
+/** The quorum is null if the controllers do not respond in time, or the user may not ask them. */
 export async function queryQuorum(cluster: Cluster): Promise<Pick<ClusterState, "quorum" | "isQuorumHidden">> {
   try {
     const quorum = await within(new SystemClock(), QUORUM_MS_MAX, describeQuorum(cluster), () => null);
@@ -76,11 +75,20 @@ export function summaryOf({ brokers, clusterId, partitions, quorum }: State) {
       ...(showsMachines && broker?.machine !== undefined && { machine: broker.machine }),
       isInService: broker?.isInService ?? null,
       ...(broker?.isDrained === true && { isDrained: true }),
+      status: broker === undefined ? null : statusOf(broker, counts.get(id)!.replicas),
       controller: roleOf(id, quorum),
       ...counts.get(id)!,
     };
   });
   return { clusterId, nodes };
+}
+
+/** A dead broker stays in service until a controller fences it, and without a quorum none does. */
+function statusOf({ isDrained, isInService, unreachableAt }: BrokerState, replicas: number): BrokerStatus {
+  if (!isInService) return "not there";
+  if (unreachableAt !== undefined) return "no response";
+  if (isDrained === true) return replicas > 0 ? "draining" : "drained";
+  return "in service";
 }
 
 function roleOf(id: number, quorum: QuorumState | null): "active" | "standby" | "silent" | null {

@@ -1,19 +1,20 @@
+import { hidesTopics } from "../../server/security/hidden_topics.ts";
 import {
+  DESCRIBE_CLUSTER,
   DESCRIBE_GROUP,
   DESCRIBE_GROUP_CONFIGS,
   DESCRIBE_TOPIC,
-  READ_GROUP,
-  READ_TOPIC,
 } from "../../server/security/needs.ts";
 import { GROUP_KEY, coordinatorOf } from "../../cluster/client/coordinators.ts";
-import { commit } from "../client/group_commit.ts";
+import { unlessSilent } from "../client/broker_probe.ts";
 import { lagOf } from "../client/group_lag.ts";
 import { byTopicPartition, committedOffsets, describeGroup, listGroups } from "../client/groups.ts";
 import type { DescribedGroup, ListedGroup, TopicPartition } from "../client/groups.ts";
 import { EARLIEST, LATEST } from "../client/offsets.ts";
+import { OFFSETS_TOPIC } from "../../server/coordinators/runtime/internal_topic.ts";
 import { deadLetterTopicOf } from "../../server/coordinators/share/dead_letter.ts";
 import { shareOffsets } from "../client/share_groups.ts";
-import type { ApiResponse, ApiRequest, GroupFigures, GroupOffset, GroupView, Move } from "./browser/api.ts";
+import type { ApiResponse, ApiRequest, GroupFigures, GroupOffset, GroupView } from "./browser/api.ts";
 import { keyOf, offsetsOf } from "./leaders.ts";
 import { Figures, pageOf, sorted, sumOf } from "./listing.ts";
 import { brokersOf } from "./nodes.ts";
@@ -34,16 +35,23 @@ export async function findGroups(context: RequestContext, query: ApiRequest<"gro
     .filter(({ isInService }) => isInService)
     .map(({ id }) => id);
   const lists = await Promise.all(
-    ids.map((id) => listGroups(cluster, clock, [id], { states: [], types: [] }).catch(unheard)),
+    ids.map((id) =>
+      unlessSilent(cluster, clock, id, () => listGroups(cluster, clock, [id], { states: [], types: [] })).catch(
+        unheard,
+      ),
+    ),
   );
   const { sort, topic } = query;
-  const wanted = query.filter.toLowerCase();
+  const wanted = query.filter.trim().toLowerCase();
   const shown: ListedGroup[] = [];
+  // Brokers list all groups only to those who may describe the cluster.
+  let mayHideGroups = !may(context, DESCRIBE_CLUSTER);
   await requestTurn(clock).each(
     lists.flatMap((list) => list ?? []),
     (group) => {
       const { groupId } = group;
-      if (groupId.toLowerCase().includes(wanted) && may(context, DESCRIBE_GROUP, groupId)) shown.push(group);
+      if (!may(context, DESCRIBE_GROUP, groupId)) mayHideGroups = true;
+      else if (groupId.toLowerCase().includes(wanted)) shown.push(group);
     },
   );
   const byId = (one: ListedGroup, other: ListedGroup): number => compareText(one.groupId, other.groupId);
@@ -60,7 +68,22 @@ export async function findGroups(context: RequestContext, query: ApiRequest<"gro
     state: group.state,
     ...of(group),
   }));
-  return { ...page, rows, unheard: ids.filter((_, at) => lists[at] === null) };
+  const silent = ids.filter((_, at) => lists[at] === null);
+  const unmeasured = topic === null ? 0 : all.filter((group) => of(group).members === null).length;
+  const hasHiddenTopics = hidesTopics(context.rights, context.image);
+  return { ...page, rows, gaps: gapsOf(context, silent, unmeasured), mayHideGroups, hasHiddenTopics };
+}
+
+/** Says why groups may be missing from a list. */
+function gapsOf({ image }: RequestContext, silent: readonly number[], unmeasured: number): string[] {
+  const partitions = image.topic(OFFSETS_TOPIC.name)?.partitions ?? [];
+  const offline = partitions.filter(({ leader }) => leader < 0).length;
+  const share = `${offline} of ${partitions.length} partitions of ${OFFSETS_TOPIC.name} have no leader`;
+  return [
+    ...silent.map((id) => `Node ${id} does not respond: its groups are missing.`),
+    ...(offline === 0 ? [] : [`${share}: their groups are missing.`]),
+    ...(unmeasured === 0 ? [] : [`The topics of some groups are unknown (${unmeasured}), so they are not listed.`]),
+  ];
 }
 
 async function measure(context: RequestContext, groups: readonly ListedGroup[]): Promise<void> {
@@ -77,11 +100,15 @@ async function measure(context: RequestContext, groups: readonly ListedGroup[]):
   }
 }
 
-export async function showGroup(context: RequestContext, { group }: ApiRequest<"group">): Promise<GroupView> {
-  return viewOf(context, await existing(context, group));
+export async function showGroup(
+  context: RequestContext,
+  { group }: ApiRequest<"group">,
+): Promise<ApiResponse<"group">> {
+  const view = await viewOf(context, await existingGroup(context, group));
+  return { ...view, hasHiddenTopics: hidesTopics(context.rights, context.image) };
 }
 
-async function existing(context: RequestContext, groupId: string): Promise<DescribedGroup> {
+export async function existingGroup(context: RequestContext, groupId: string): Promise<DescribedGroup> {
   requirePermission(context, DESCRIBE_GROUP, groupId);
   const group = await describeGroup(context.cluster, context.clock, groupId);
   if (group === null) throw new Refusal("missing", `there is no group ${groupId}`);
@@ -134,43 +161,4 @@ async function viewOf(context: RequestContext, group: DescribedGroup): Promise<G
   const deadLetters = showsConfigs ? deadLetterTopicOf(context.image, context.broker.store.config, groupId) : null;
   const lag = lags.length === 0 ? null : sumOf(lags);
   return { type, state, coordinator, members, offsets, lag, ...(deadLetters !== null && { deadLetters }) };
-}
-
-/** Computes a reset without applying it. Every target offset is clamped to its log's range. */
-export async function planReset(context: RequestContext, request: ApiRequest<"planReset">): Promise<Move[]> {
-  const { group, value, way } = request;
-  await existing(context, group);
-  const places = (await committedOffsets(context.cluster, context.clock, group)).filter(
-    ({ topic }) => (request.topic ?? topic) === topic && may(context, DESCRIBE_TOPIC, topic),
-  );
-  const starts = await offsetsOf(context, places, EARLIEST);
-  const ends = await offsetsOf(context, places, LATEST);
-  const timed = way === "time" ? await offsetsOf(context, places, Math.max(0, value)) : ends;
-  return places.map(({ offset: from, partition, topic }, at) => {
-    const [start, end, found] = [starts[at], ends[at], timed[at]];
-    if (start === null || end === null || found === null) {
-      throw new Refusal("away", `no leader of ${topic} ${partition} responds: try again when it has one`);
-    }
-    const time = found < 0 ? end : found;
-    const wanted = { earliest: start, latest: end, time, offset: value, shift: from + value }[way];
-    return { topic, partition, from, to: Math.min(Math.max(wanted, start), end), end };
-  });
-}
-
-/** Commits exactly the previewed offsets, and only if the committed offsets have not changed since the preview. */
-export async function reset(context: RequestContext, { group, moves }: ApiRequest<"reset">): Promise<void> {
-  requirePermission(context, READ_GROUP, group);
-  for (const { topic } of moves) requirePermission(context, READ_TOPIC, topic);
-  const { members } = await existing(context, group);
-  if (members.length > 0) throw new Refusal("conflict", "the group has members: stop its consumers first");
-  const committed = await committedOffsets(context.cluster, context.clock, group);
-  const now = new Map(committed.map(({ offset, partition, topic }) => [keyOf(topic, partition), offset]));
-  if (moves.some(({ from, partition, topic }) => now.get(keyOf(topic, partition)) !== from)) {
-    throw new Refusal("conflict", "the group has moved since this preview: open the reset again");
-  }
-  await commit(
-    context,
-    group,
-    moves.map(({ partition, to, topic }) => ({ topic, partition, offset: to })),
-  );
 }

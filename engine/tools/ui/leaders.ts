@@ -1,6 +1,7 @@
 /** Queries leaders for partition offsets and sizes. Results are in input order, with null where unavailable. */
 import { DESCRIBE_CLUSTER } from "../../server/security/needs.ts";
 import type { Client } from "../../cluster/client/client.ts";
+import { unlessSilent } from "../client/broker_probe.ts";
 import type { TopicPartition } from "../client/groups.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { listOffsetsRequest, listOffsetsResponse } from "../../core/wire/api/02_list_offsets.ts";
@@ -61,7 +62,7 @@ export async function sizesOf(context: RequestContext, places: readonly TopicPar
 }
 
 async function queryLeaders(
-  { cluster, image }: RequestContext,
+  { clock, cluster, image }: RequestContext,
   places: readonly TopicPartition[],
   query: (client: Client, wanted: ByTopic) => Promise<readonly PartitionValue[]>,
 ): Promise<(number | null)[]> {
@@ -81,6 +82,10 @@ async function queryLeaders(
     places,
     ({ partition, topic }) => image.topic(topic)?.partitions[partition]?.leader ?? -1,
   );
-  await Promise.all(Array.from(byLeader, ([leader, led]) => queryLeader(leader, led).catch(unheard)));
+  await Promise.all(
+    Array.from(byLeader, ([leader, led]) =>
+      unlessSilent(cluster, clock, leader, () => queryLeader(leader, led)).catch(unheard),
+    ),
+  );
   return places.map(({ partition, topic }) => values.get(keyOf(topic, partition)) ?? null);
 }

@@ -1,23 +1,26 @@
-import { DESCRIBE_CLUSTER, DESCRIBE_TOPIC } from "../../server/security/needs.ts";
-import { risksOf } from "../client/cluster_risks.ts";
-import type { BrokerState, PartitionState } from "../client/cluster_risks.ts";
-import { quorumOf, summaryOf } from "../client/cluster_summary.ts";
-import { Turn } from "../../io/async/turn.ts";
-import type { MetadataImage } from "../../cluster/metadata/image.ts";
-import { formatHostAndPort } from "../../core/config/listener.ts";
-import type { Store } from "../../cluster/store/store.ts";
-import type { ApiRequest, ClusterView, Overview } from "./browser/api.ts";
-import { partitionCountOf, stateOf, visibleTopics } from "./topics.ts";
-import { requirePermission, may } from "./request_context.ts";
-import type { RequestContext } from "./request_context.ts";
-import { firstBrokersOf, hostsOf, machineOf } from "../../cluster/metadata/plans/machines.ts";
 import { isActive, isCordoned } from "../../cluster/metadata/plans/placement.ts";
-import type { Clock } from "../../io/clock.ts";
-import { reportOf } from "../../io/volume/report.ts";
+import type { Store } from "../../cluster/store/store.ts";
+import { hidesTopics } from "../../server/security/hidden_topics.ts";
+import { DESCRIBE_CLUSTER, DESCRIBE_TOPIC } from "../../server/security/needs.ts";
 import { requestTurn } from "../../server/kafka/turns.ts";
+import { risksOf } from "../client/cluster_risks.ts";
+import type { PartitionState } from "../client/cluster_risks.ts";
+import { clusterStateOf } from "../client/cluster_state.ts";
+import { summaryOf } from "../client/cluster_summary.ts";
+import { storageOf } from "./broker_usage.ts";
+import type { Storage } from "./broker_usage.ts";
+import type { ApiRequest, ClusterView, Overview } from "./browser/api.ts";
+import { may, requirePermission } from "./request_context.ts";
+import type { RequestContext } from "./request_context.ts";
+import { partitionCountOf, visibleTopics } from "./topics.ts";
 
 const ROWS_MAX = 8;
-const topicProblems = new WeakMap<MetadataImage, Promise<readonly string[]>>();
+
+interface MachineBroker {
+  readonly nodeId: number;
+  /** Null if the broker does not respond. */
+  readonly usage: Storage | null;
+}
 
 export function brokersOf({ image, nodeId, peers }: Store): { id: number; isInService: boolean }[] {
   if (peers === null) return [{ id: nodeId, isInService: true }];
@@ -28,98 +31,65 @@ export function brokersOf({ image, nodeId, peers }: Store): { id: number; isInSe
 
 export async function overview(context: RequestContext, { since }: ApiRequest<"overview">): Promise<Overview> {
   requirePermission(context, DESCRIBE_CLUSTER);
-  const {
-    broker: { store },
-    clock,
-    image,
-    pulse,
-  } = context;
+  const { image, pulse, rights } = context;
   const topics = await visibleTopics(context, "", false);
-  if (!topicProblems.has(image)) topicProblems.set(image, topicProblemsOf(clock, image));
-  const brokers = brokersOf(store);
-  const free = store.directories.map(({ dir, disk }) => (disk.fault === null ? disk.freeBytes(dir) : 0));
+  const machine = await machineOf(context);
+  const storages = machine.flatMap(({ usage }) => usage ?? []);
+  const busy = pulse.busy?.values().filter(({ name }) => may(context, DESCRIBE_TOPIC, name));
   return {
     topics: topics.length,
     partitions: partitionCountOf(topics),
-    brokers: brokers.length,
-    brokersInService: brokers.filter(({ isInService }) => isInService).length,
-    upMs: pulse.use().upMs,
-    freeBytes: Math.min(...free),
-    problems: [
-      ...ownProblems(context),
-      ...brokers.filter(({ isInService }) => !isInService).map(({ id }) => `node ${id} is not in service`),
-      ...(await topicProblems.get(image)!),
-    ],
+    hasHiddenTopics: hidesTopics(rights, image),
+    nodes: machine.map(({ nodeId }) => nodeId),
+    upMs: pulse.host.use().upMs,
+    freeBytes: Math.min(...storages.map(({ freeBytes }) => freeBytes)),
+    problems: machine.flatMap((broker) => problemsOf(context, broker)),
     samples: pulse.samples.filter(({ time }) => time > since),
-    busiest: pulse.busy
-      .values()
-      .filter(({ name }) => may(context, DESCRIBE_TOPIC, name))
-      .take(ROWS_MAX)
-      .toArray(),
-    volumes: store.directories
-      .filter(({ disk }) => disk.fault === null)
-      .map(({ dir, disk }) => ({ dir, ...reportOf(disk.volume.estimate, clock.monotonicMs()) })),
+    busiest: busy?.take(ROWS_MAX).toArray() ?? null,
+    volumes: storages.flatMap(({ volumes }) => volumes),
   };
 }
 
-/** Lists this node's disk and log problems, which the cluster metadata does not show. */
-function ownProblems(context: RequestContext): string[] {
-  const { disk, problems } = context.broker.store;
-  return [
-    ...(disk.fault === null ? [] : [disk.fault.message]),
-    ...problems
-      .list(ROWS_MAX)
-      .problems.filter(({ topic }) => topic === null || may(context, DESCRIBE_TOPIC, topic))
-      .map(({ reason, topic }) => (topic === null ? reason : `${topic}: ${reason}`)),
-  ];
+async function machineOf({ broker, pulse }: RequestContext): Promise<MachineBroker[]> {
+  return [{ nodeId: broker.store.nodeId, usage: storageOf(broker) }, ...(await pulse.neighbours())];
 }
 
-async function topicProblemsOf(clock: Clock, image: MetadataImage): Promise<readonly string[]> {
-  const states = await requestTurn(clock).map(image.topics(), stateOf);
-  const impaired = states.filter((state) => state !== "healthy");
-  return Array.from(
-    Map.groupBy(impaired, (state) => state),
-    ([state, { length }]) => `${length} ${length === 1 ? "topic has" : "topics have"} ${state} partitions`,
-  );
+function problemsOf(context: RequestContext, { nodeId, usage }: MachineBroker): string[] {
+  if (usage === null) return [`node ${nodeId} does not respond: its traffic, volumes and problems are missing here`];
+  const lines = usage.problems
+    .filter(({ topic }) => topic === null || may(context, DESCRIBE_TOPIC, topic))
+    .slice(0, ROWS_MAX)
+    .map(({ reason, topic }) => `node ${nodeId}: ${topic === null ? "" : `${topic}: `}${reason}`);
+  const others = usage.problems.length + usage.problemsLeftOut - lines.length;
+  return others === 0 ? lines : [...lines, `node ${nodeId} has problems that are not shown (${others}): see its log`];
 }
 
-/** Returns the same report as `millrace cluster`. */
+/** Gives the verdict of `millrace cluster`. The local metadata adds the topics that the user may not describe. */
 export async function describeCluster(context: RequestContext): Promise<ClusterView> {
   requirePermission(context, DESCRIBE_CLUSTER);
-  const {
-    broker: { store },
-    clock,
-    link,
-  } = context;
-  const quorum = await quorumOf(await link.cluster("controllers"));
-  const turn = new Turn(clock);
-  const partitions: PartitionState[] = [];
-  for (const topic of store.image.topics()) {
-    if (turn.isOver) await turn.next();
-    if (!may(context, DESCRIBE_TOPIC, topic.name)) continue;
-    const minInSync = store.logConfigOf(topic).minInsyncReplicas;
-    topic.partitions.forEach(({ addingReplicas, isr, leader, replicas }, partition) =>
-      partitions.push({ topic: topic.name, partition, leader, replicas, addingReplicas, isr, minInSync }),
-    );
-  }
-  const firsts = firstBrokersOf(store.image.brokers);
-  const brokers = brokersOf(store).map((broker) => {
-    const address = link.addressOf(broker.id);
-    return {
-      ...broker,
-      ...locationOf(store.image, broker.id),
-      firstId: firsts.get(broker.id),
-      address: address === undefined ? null : formatHostAndPort(address.host, address.port),
-    };
-  });
-  const state = { clusterId: store.clusterId, brokers, partitions, quorum };
+  const { broker, clock, cluster, link } = context;
+  const isDrained = (id: number): boolean => {
+    const registration = broker.store.image.brokers.get(id);
+    return isActive(registration) && isCordoned(broker.store.image, registration);
+  };
+  const controllers = await link.cluster("controllers");
+  const state = await clusterStateOf({ clock, cluster, controllers, isDrained, partitionsOf: () => placed(context) });
+  const problems = (await machineOf(context)).flatMap((each) => problemsOf(context, each));
+  if (state.isQuorumHidden === true)
+    problems.push("the controllers are not checked: this needs Describe on the cluster");
   const summary = summaryOf(state);
-  await turn.next();
-  return { ...summary, risks: risksOf(state), problems: ownProblems(context) };
+  await requestTurn(clock).next();
+  return { ...summary, risks: risksOf(state), problems };
 }
 
-function locationOf(image: MetadataImage, id: number): Pick<BrokerState, "host" | "machine" | "rack" | "isDrained"> {
-  const broker = image.brokers.get(id);
-  if (!isActive(broker)) return {};
-  return { host: hostsOf(broker), machine: machineOf(broker), rack: broker.rack, isDrained: isCordoned(image, broker) };
+async function placed(context: RequestContext): Promise<PartitionState[]> {
+  const { store } = context.broker;
+  const lists = await requestTurn(context.clock).map(store.image.topics(), (topic) => {
+    const name = may(context, DESCRIBE_TOPIC, topic.name) ? topic.name : null;
+    const minInSync = store.logConfigOf(topic).minInsyncReplicas;
+    return topic.partitions.map(({ addingReplicas, isr, leader, replicas }, partition) => {
+      return { topic: name, partition, leader, replicas, addingReplicas, isr, minInSync };
+    });
+  });
+  return lists.flat();
 }

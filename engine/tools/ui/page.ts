@@ -16,7 +16,7 @@ import type { Entrance } from "./entrance.ts";
 import { PageFiles } from "./files.ts";
 import { brokersOf } from "./nodes.ts";
 import { Pulse } from "./pulse.ts";
-import type { ProcessUse } from "./pulse.ts";
+import type { Host } from "./pulse.ts";
 import { Refusal } from "./refusal.ts";
 import { RegistryAccess } from "./registry_access.ts";
 import { parsed } from "./request_body.ts";
@@ -28,14 +28,13 @@ import { may } from "./request_context.ts";
 import { UserSessions, isWrongPassword } from "./user_sessions.ts";
 import type { UserSession } from "./user_sessions.ts";
 
-export interface PageOptions {
+export interface PageOptions extends Host {
   readonly broker: Broker;
   readonly entrance: Entrance;
   readonly token: string;
   /** Names allowed in the Host header. */
   readonly names: readonly string[];
   readonly version: string;
-  readonly use: () => ProcessUse;
   /** A schema registry to use instead of the built-in one. */
   readonly externalRegistry?: RegistrySettings | null;
 }
@@ -68,11 +67,11 @@ export class Page {
   #lastRequestAt = -Infinity;
 
   constructor(options: PageOptions) {
-    const { broker, entrance, token, use } = options;
+    const { broker, entrance, token } = options;
     const { clock } = broker;
     this.#options = options;
     this.#sessions = new UserSessions(broker, entrance, token);
-    this.#pulse = new Pulse(broker, use);
+    this.#pulse = new Pulse(broker, options);
     this.#registries = new RegistryAccess(broker, options.externalRegistry ?? null);
     this.#cancelBeat = clock.every(BEAT_MS, () => {
       this.#sessions.sweep(clock.monotonicMs());

@@ -1,3 +1,4 @@
+import { needText } from "../../server/security/authorizer.ts";
 import type { Need, Rights } from "../../server/security/authorizer.ts";
 import type { Broker } from "../../server/kafka/broker.ts";
 import type { Cluster } from "../../cluster/client/cluster.ts";
@@ -36,7 +37,8 @@ export function may({ rights }: Pick<RequestContext, "rights">, need: Need, name
 /** Throws Refusal. */
 export function requirePermission({ rights }: RequestContext, need: Need, name?: string): void {
   if (rights === null || rights.allow(need, name)) return;
-  const what = `${rights.principal.name} is not authorized to do this with ${name ?? "the cluster"}`;
+  const permission = name === undefined ? needText(need) : `${needText(need)} ${name}`;
+  const what = `${rights.principal.name} is not authorized to do this, which needs ${permission}`;
   throw new Refusal("forbidden", `${what}: see \`millrace acls\``);
 }
 

@@ -1,18 +1,20 @@
 import { ACCESS_ROUTES } from "./access_routes.ts";
 import type { Api, Move } from "./browser/api.ts";
 import { createTopic, deleteGroup, deleteTopic } from "./changes.ts";
-import { findGroups, planReset, reset, showGroup } from "./groups.ts";
+import { previewReset, reset } from "./group_reset.ts";
+import { findGroups, showGroup } from "./groups.ts";
 import { MESSAGE_ROUTES } from "./message_routes.ts";
 import { describeCluster, overview } from "./nodes.ts";
 import { QUEUE_ROUTES } from "./queue_routes.ts";
 import { PARTITIONS_MAX, count, list, name, partition, topic } from "./route.ts";
 import type { Routes, SessionCall } from "./route.ts";
-import { changeSetting, listSettings } from "./settings.ts";
+import { changeSetting, listSettings, planSetting } from "./settings.ts";
 import { listOf, oneOf, orNull, record, truth, whole } from "./shapes.ts";
 import { describeTopic, listLeaders, listPartitions, listTopics } from "./topics.ts";
 
-const resource = { kind: oneOf("topic", "broker"), name: topic };
-const move = record<Move>({ topic, partition, from: whole(0, 2 ** 63), to: count, end: count });
+const resource = { kind: oneOf("topic", "broker", "cluster"), name: topic };
+const settingChange = { ...resource, setting: name, value: orNull(name) };
+const move = record<Move>({ topic, partition, from: orNull(whole(0, 2 ** 63)), to: count });
 
 export const ROUTES: Routes<Exclude<keyof Api, SessionCall>> = {
   ...ACCESS_ROUTES,
@@ -36,7 +38,7 @@ export const ROUTES: Routes<Exclude<keyof Api, SessionCall>> = {
   group: { kind: "look", serve: showGroup, fields: { group: name } },
   planReset: {
     kind: "look",
-    serve: planReset,
+    serve: previewReset,
     fields: {
       group: name,
       topic: orNull(topic),
@@ -53,5 +55,6 @@ export const ROUTES: Routes<Exclude<keyof Api, SessionCall>> = {
   deleteTopic: { kind: "change", serve: deleteTopic, fields: { topic } },
   deleteGroup: { kind: "change", serve: deleteGroup, fields: { group: name } },
   reset: { kind: "change", serve: reset, fields: { group: name, moves: listOf(move, PARTITIONS_MAX) } },
-  set: { kind: "change", serve: changeSetting, fields: { ...resource, setting: name, value: orNull(name) } },
+  planSet: { kind: "look", serve: planSetting, fields: settingChange },
+  set: { kind: "change", serve: changeSetting, fields: { ...settingChange, acceptsRisks: orNull(truth) } },
 };

@@ -21,9 +21,15 @@ export function text(bytesMax: number): Shape<string> {
 
 export function whole(min: number, max = Number.MAX_SAFE_INTEGER): Shape<number> {
   return shape(
-    `a whole number from ${min} to ${max}`,
+    `a whole number${rangeText(min, max)}`,
     (value) => typeof value === "number" && Number.isInteger(value) && value >= min && value <= max,
   );
+}
+
+/** Leaves out the bounds that only the type sets. */
+function rangeText(min: number, max: number): string {
+  if (max < 2 ** 31 - 1) return ` from ${min} to ${max}`;
+  return min < -(2 ** 31) ? "" : ` of ${min} or more that is not too large`;
 }
 
 export function oneOf<const Word extends string>(...words: readonly Word[]): Shape<Word> {

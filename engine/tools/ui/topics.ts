@@ -1,4 +1,5 @@
 import { DESCRIBE_CLUSTER, DESCRIBE_TOPIC } from "../../server/security/needs.ts";
+import { hidesTopics } from "../../server/security/hidden_topics.ts";
 import type { TopicPartition } from "../client/groups.ts";
 import { EARLIEST, LATEST } from "../client/offsets.ts";
 import { Turn } from "../../io/async/turn.ts";
@@ -30,7 +31,9 @@ export async function listTopics(context: RequestContext, query: ApiRequest<"top
     by === undefined ? topic.partitions.length : figures.last(context, topic.id)!.value[by];
   const page = pageOf(await sorted(context.clock, all, query, figureOf), query.skip);
   await measure(context, page.rows);
-  return { ...page, rows: page.rows.map((topic) => rowOf(context, topic)), partitions: partitionCountOf(all) };
+  const rows = page.rows.map((topic) => rowOf(context, topic));
+  const hasHiddenTopics = hidesTopics(context.rights, context.image);
+  return { ...page, rows, partitions: partitionCountOf(all), hasHiddenTopics };
 }
 
 export async function describeTopic(context: RequestContext, request: ApiRequest<"topic">): Promise<TopicRow> {
@@ -64,14 +67,14 @@ export async function listLeaders(
     count: partitions.length,
     partitions: partitions.slice(0, PLACEMENTS_MAX).map(placementOf),
   }));
-  return { ...page, rows };
+  return { ...page, rows, hasHiddenTopics: hidesTopics(context.rights, context.image) };
 }
 
 export function placesOf({ name, partitions }: TopicImage): TopicPartition[] {
   return partitions.map((_, partition) => ({ topic: name, partition }));
 }
 
-export function stateOf({ partitions }: TopicImage): TopicRow["state"] {
+function stateOf({ partitions }: TopicImage): TopicRow["state"] {
   if (partitions.some(({ leader }) => leader < 0)) return "offline";
   return partitions.some(({ isr, replicas }) => isr.length < replicas.length) ? "under-replicated" : "healthy";
 }
@@ -89,7 +92,7 @@ export async function visibleTopics(
   if (!inOrder.has(image)) inOrder.set(image, byName(context));
   const all = await inOrder.get(image)!;
   const turn = new Turn(clock);
-  const wanted = filter.toLowerCase();
+  const wanted = filter.trim().toLowerCase();
   const isShown = ({ name }: TopicImage) =>
     (withInternal || !name.startsWith("__")) &&
     name.toLowerCase().includes(wanted) &&
@@ -137,7 +140,8 @@ function rowOf(context: RequestContext, topic: TopicImage): TopicRow {
     name: topic.name,
     partitions: topic.partitions.length,
     replicas: topic.partitions[0]?.replicas.length ?? 0,
-    state: stateOf(topic),
+    // The metadata names a dead leader until a controller replaces it.
+    state: messages === null && stateOf(topic) !== "offline" ? "no response" : stateOf(topic),
     messages,
     bytes: may(context, DESCRIBE_CLUSTER) ? bytes : null,
     rate,

@@ -48,10 +48,7 @@ describe.skipIf(CHROMIUM === null)("the page in a browser", () => {
     ]);
     await Promise.all([nodes.node(2).start(), nodes.node(3).start()]);
     // The first node reopens its store when others join. Its web UI keeps the same address.
-    await eventually(
-      () => site.call("overview", { since: 0 }),
-      ({ brokersInService }) => brokersInService === 3,
-    );
+    await site.untilBrokers(3);
     await site.create("orders", 6, 3);
     await site.create("clicks", 3, 1);
     await site.create("documents", 1, 3);
@@ -227,6 +224,7 @@ describe.skipIf(CHROMIUM === null)("the page in a browser", () => {
     await go("topics/notes/settings");
     await press("Edit retention.ms");
     await field("Value for topic notes").fill("7200000");
+    await page.getByLabel("I accept this").check();
     await press("Save");
     await see("· 2 h");
     await press("Delete");
@@ -292,10 +290,7 @@ describe.skipIf(CHROMIUM === null)("the page in a browser", () => {
     onTestFinished(() => secured.remove());
     await secured.startAll();
     const alice = await new Site(secured.node(2).log).as("alice", "wonder land");
-    await eventually(
-      () => alice.call("overview", { since: 0 }),
-      ({ brokersInService }) => brokersInService === 2,
-    );
+    await alice.untilBrokers(2);
     await alice.create("kept", 2);
     for (const partition of [0, 1])
       await alice.call("produce", { topic: "kept", partition, key: null, value: "", headers: [] });

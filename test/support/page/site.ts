@@ -7,6 +7,7 @@ import { commit } from "../../../engine/tools/client/group_commit.ts";
 import { SystemClock } from "../../../engine/io/clock.ts";
 import type { ApiResponse, Api, ApiRequest } from "../../../engine/tools/ui/browser/api.ts";
 import type { MessageQuery, MessageRow } from "../../../engine/tools/ui/browser/message_api.ts";
+import { eventually } from "../node/nodes.ts";
 import { Program } from "../programs/process.ts";
 
 export const FROM_SOURCES = [process.execPath, join(import.meta.dir, "../../../engine/cli/main.ts")];
@@ -79,6 +80,14 @@ export class Site {
     return this.call(name, ask).then(
       () => `${name} was not refused`,
       (error: Error) => error.message,
+    );
+  }
+
+  /** Waits until this many brokers are in service and respond. */
+  async untilBrokers(count: number): Promise<void> {
+    await eventually(
+      () => this.call("cluster", {}),
+      ({ nodes }) => nodes.filter(({ status }) => status === "in service").length === count,
     );
   }
 

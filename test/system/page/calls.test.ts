@@ -162,7 +162,8 @@ test("a node that is alone is a cluster of one", async () => {
 test("a reset does what it showed, and nothing once the group has moved", async () => {
   const group = "billing";
   await site.commit(group, "events", [10, 20, 290]);
-  const plan = (way: "shift" | "time", value: number) => site.call("planReset", { group, topic: null, way, value });
+  const plan = (way: "shift" | "time", value: number) =>
+    site.call("planReset", { group, topic: null, way, value }).then(({ moves }) => moves);
   expect((await plan("time", BEGAN + 301)).map(({ to }) => to)).toEqual([101, 100, 100]);
   const moves = await plan("shift", -15);
   expect((await site.call("groups", LIST)).rows).toMatchObject([{ name: group, lag: 580, topics: ["events"] }]);

@@ -23,7 +23,7 @@ test("a broker that is silent for a minute is killed and restarted, and one that
     return { pid: 1, ended: ended.promise, send, kill, cpuTicks: () => 0 };
   };
   const options = { slot: 2, storedNodeId: 2, assignment: () => ({}) as never, retriesFirstStart: true };
-  const broker = new SupervisedBroker({ ...options, clock, logger: SILENT_LOGGER, spawn });
+  const broker = new SupervisedBroker({ ...options, clock, logger: SILENT_LOGGER, spawn, neighbours: async () => [] });
   const pass = async (seconds: number) => {
     for (let second = 0; second < seconds; second++) {
       clock.advance(1_000);
@@ -46,7 +46,7 @@ test("a silent broker that is starting is killed only once it has not used the C
   const kill = () => void process.kills++;
   const spawn = () => ({ pid: 1, ended: new Promise<never>(() => {}), send() {}, kill, cpuTicks: () => process.ticks });
   const options = { slot: 2, storedNodeId: 2, assignment: () => ({}) as never, retriesFirstStart: true };
-  void new SupervisedBroker({ ...options, clock, logger: SILENT_LOGGER, spawn }).start();
+  void new SupervisedBroker({ ...options, clock, logger: SILENT_LOGGER, spawn, neighbours: async () => [] }).start();
   for (; process.ticks < 20; process.ticks++) clock.advance(30_000);
   clock.advance(55_000);
   expect(process.kills).toBe(0);

@@ -17,7 +17,7 @@ import type { Lifetime } from "../../../io/async/lifetime.ts";
 import { ignore } from "../../../io/async/wait.ts";
 import type { Clock } from "../../../io/clock.ts";
 import type { Logger } from "../../../io/logger.ts";
-import { allBrokers } from "../../../tools/admin/cluster/brokers.ts";
+import { allBrokers } from "../../../tools/client/brokers.ts";
 import { moveReplicas, unregisterAll } from "../../../tools/admin/cluster/cluster_remove.ts";
 import { planRemoval } from "../../../tools/admin/cluster/removal_plan.ts";
 import { allPartitions } from "../../../tools/admin/replicas/reassignments.ts";

@@ -7,6 +7,7 @@ import { releaseVersion } from "../../../io/system/version.ts";
 import { Exposition, joinScrapes } from "../../../server/metrics/exposition.ts";
 import { PROBLEMS_TOLD_MAX } from "../../../server/net/broker_limits.ts";
 import type { Health } from "../../../server/net/health.ts";
+import type { Neighbour } from "../../../tools/ui/broker_usage.ts";
 import type { Status } from "../status_access.ts";
 import type { Answers, Question } from "./messages.ts";
 import type { SupervisedBroker } from "./supervised_broker.ts";
@@ -130,6 +131,21 @@ export class MachineStatus implements Status {
       members.map(async (broker) => ({ broker, answer: await within(this.#clock, waitMsMax, broker.ask(question)) })),
     );
   }
+}
+
+/** Asks the other brokers that the cluster knows, for the web UI. */
+export function neighboursOf(
+  asking: SupervisedBroker,
+  all: readonly SupervisedBroker[],
+  clock: Clock,
+): Promise<Neighbour[]> {
+  const others = all.filter((broker) => broker !== asking && broker.state !== "removed" && broker.nodeId !== null);
+  return Promise.all(
+    others.map(async (broker) => ({
+      nodeId: broker.nodeId!,
+      usage: await within(clock, PROBE_MS_MAX, broker.ask("usage"), () => null),
+    })),
+  );
 }
 
 export function nameOf({ nodeId, slot }: SupervisedBroker): string {

@@ -7,6 +7,7 @@ import type { Properties } from "../../../node/member_state.ts";
 import type { Scrape } from "../../../server/metrics/exposition.ts";
 import type { Health } from "../../../server/net/health.ts";
 import type { FlagValues } from "../../../tools/shell/command.ts";
+import type { BrokerUsage, Neighbour } from "../../../tools/ui/broker_usage.ts";
 import type { NodePlan } from "../serve_node.ts";
 import type { PageAddress } from "../serve_page.ts";
 
@@ -63,6 +64,8 @@ export interface Answers {
   readonly metricsWithoutNames: Scrape | null;
   /** How many partitions the metadata assigns to the broker. Null while it starts. */
   readonly replicas: number | null;
+  /** Null while it starts. */
+  readonly usage: BrokerUsage | null;
 }
 
 export type Question = keyof Answers;
@@ -71,6 +74,7 @@ export type ToBroker =
   | { readonly kind: "start"; readonly assignment: Assignment }
   | { readonly kind: "routes"; readonly routes: readonly LocalRoute[] }
   | { readonly kind: "ask"; readonly question: Question }
+  | { readonly kind: "neighbours"; readonly neighbours: readonly Neighbour[] }
   | { readonly kind: "stop"; readonly signal: string };
 
 export type FromBroker =
@@ -79,5 +83,6 @@ export type FromBroker =
   | { readonly kind: "answer"; readonly question: Question; readonly answer: Answers[Question] }
   | { readonly kind: "signalled"; readonly signal: string }
   | { readonly kind: "shed" }
+  | { readonly kind: "askNeighbours" }
   | { readonly kind: "removed"; readonly replicas: number }
   | { readonly kind: "failed"; readonly reason: string; readonly isDataGone: boolean };

@@ -2,7 +2,7 @@
 import type { Cluster } from "../../../cluster/client/cluster.ts";
 import { DELETES_NOTHING, TOPIC_CONFIGS } from "../../../core/config/topic_config.ts";
 import { UsageError } from "../../../core/model/errors.ts";
-import { allBrokers } from "../../../tools/admin/cluster/brokers.ts";
+import { allBrokers } from "../../../tools/client/brokers.ts";
 import { describeBrokerConfigs } from "../../../tools/admin/replicas/remote_balance_admin.ts";
 
 /** Throws UsageError unless these brokers report the same defaults for all topic configs that delete records. */

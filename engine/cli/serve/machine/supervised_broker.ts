@@ -4,6 +4,7 @@ import { nextBackoffMs } from "../../../io/async/wait.ts";
 import type { OwnProcess } from "../../../io/bun/programs.ts";
 import type { Cancel, Clock } from "../../../io/clock.ts";
 import type { Logger } from "../../../io/logger.ts";
+import type { Neighbour } from "../../../tools/ui/broker_usage.ts";
 import type { Answers, Assignment, FirstPlace, FromBroker, Question, ServingBroker, ToBroker } from "./messages.ts";
 
 const BACKOFF_MS_MIN = 250;
@@ -37,6 +38,7 @@ export interface SupervisedOptions {
   /** It has given up a replica. */
   readonly shed?: () => void;
   readonly placed?: (place: FirstPlace) => void;
+  readonly neighbours: () => Promise<readonly Neighbour[]>;
 }
 
 /**
@@ -213,6 +215,10 @@ export class SupervisedBroker {
       }
       case "shed":
         return this.#options.shed?.();
+      case "askNeighbours": {
+        const asking = this.#process;
+        return void this.#options.neighbours().then((neighbours) => asking?.send({ kind: "neighbours", neighbours }));
+      }
       case "removed":
         this.replicasLeft = message.replicas;
     }

@@ -11,6 +11,8 @@ import type { Terminal } from "../../../tools/shell/command.ts";
 import { errorLine } from "../../../tools/shell/error_line.ts";
 import { isForPeople } from "../../../tools/shell/process.ts";
 import { Signals } from "../../../tools/shell/signals.ts";
+import type * as Usage from "../../../tools/ui/broker_usage.ts";
+import { processUse } from "../../../tools/ui/page_host.ts";
 import { openLog } from "../node_log.ts";
 import { DataGone } from "../node_start.ts";
 import type { NodeStatus } from "../node_status.ts";
@@ -30,6 +32,10 @@ const ANSWERS: { readonly [Q in Question]: (status: NodeStatus) => Answers[Q] | 
   metrics: (status) => status.nodeMetrics()?.scrape(true) ?? null,
   metricsWithoutNames: (status) => status.nodeMetrics()?.scrape(false) ?? null,
   replicas: ({ node }) => (node === null ? null : node.broker!.store.image.tally.replicasOn(node.nodeId)),
+  usage({ node }) {
+    const { usageOf } = require("../../../tools/ui/broker_usage.ts") as typeof Usage;
+    return node === null ? null : usageOf(node.broker!, processUse);
+  },
 };
 
 /** Resolves to the exit code. */
@@ -38,8 +44,13 @@ export async function serveSupervised(terminal: Terminal): Promise<number> {
   const status = Promise.withResolvers<NodeStatus>();
   const stop = Promise.withResolvers<string>();
   let isStoppable = false;
+  let neighbours: PromiseWithResolvers<readonly Usage.Neighbour[]> | null = null;
   const onMessage = async (message: ToBroker): Promise<void> => {
     if (message.kind === "routes") return setLocalRoutes(message.routes);
+    if (message.kind === "neighbours") {
+      neighbours?.resolve(message.neighbours);
+      return void (neighbours = null);
+    }
     if (message.kind === "start") {
       setLocalRoutes(message.assignment.routes);
       return assigned.resolve(message.assignment);
@@ -62,6 +73,10 @@ export async function serveSupervised(terminal: Terminal): Promise<number> {
         isStoppable = true;
         return stop.promise;
       },
+      neighbours() {
+        if (neighbours === null) void send({ kind: "askNeighbours" });
+        return (neighbours ??= Promise.withResolvers()).promise;
+      },
     });
   } catch (error) {
     if (!isForPeople(error)) throw error;
@@ -77,7 +92,7 @@ export async function serveSupervised(terminal: Terminal): Promise<number> {
 function serveAssignment(
   assignment: Assignment,
   terminal: Terminal,
-  channel: Pick<NodeOwner, "serveStatus" | "listenForStop">,
+  channel: Pick<NodeOwner, "serveStatus" | "listenForStop" | "neighbours">,
 ): Promise<number> {
   if (assignment.version !== releaseVersion()) {
     throw new UsageError(`release ${releaseVersion()} was installed over ${assignment.version}: restart the service`);

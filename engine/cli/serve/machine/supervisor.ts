@@ -24,7 +24,7 @@ import { statusAccess } from "../status_access.ts";
 import { Assignments } from "./assignments.ts";
 import type { MachineSettings } from "./assignments.ts";
 import type * as CountChanges from "./count_change.ts";
-import { MachineStatus, nameOf } from "./machine_status.ts";
+import { MachineStatus, nameOf, neighboursOf } from "./machine_status.ts";
 import type { Machine } from "./machine_status.ts";
 import { SUPERVISED_VARIABLE } from "./messages.ts";
 import type { FirstPlace } from "./messages.ts";
@@ -104,6 +104,7 @@ class Supervisor implements Machine {
         assignment: () =>
           slot === FIRST_SLOT ? this.#assignments.first(broker) : this.#assignments.further(slot, this.#place!),
         retriesFirstStart: slot > FIRST_SLOT && !machine.added.includes(slot),
+        neighbours: () => neighboursOf(broker, this.brokers, platform.clock),
         shed: () => void this.#stampAfterMove(),
         ...(slot === FIRST_SLOT && { placed: (place) => this.#setPlace(place) }),
       });

@@ -48,5 +48,7 @@ export const describeClusterResponse = message({
     machines: array({ brokerId: int32(), name: string() }, { tag: OWN_TAGS_FROM + 1 }),
     /** Millrace's own: the brokers that `serve --brokers` has added to a first one. */
     furtherBrokers: array({ brokerId: int32(), firstId: int32() }, { tag: OWN_TAGS_FROM + 2 }),
+    /** Millrace's own: the client may not describe some topics, so Metadata does not show the whole cluster. */
+    hasHiddenTopics: bool({ default: false, tag: OWN_TAGS_FROM + 3 }),
   }),
 });

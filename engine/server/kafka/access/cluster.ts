@@ -1,4 +1,5 @@
 /** Authorization for the cluster, broker and config APIs. */
+import { hidesTopics } from "../../security/hidden_topics.ts";
 import { ConfigResourceType } from "../../../cluster/metadata/image.ts";
 import { ZERO_UUID } from "../../../core/base/uuid.ts";
 import { CLUSTER_NAME, ResourceType } from "../../../core/model/acl.ts";
@@ -219,8 +220,10 @@ const updateFeatures = onCluster<typeof updateFeaturesRequest, typeof updateFeat
 
 /** Any client may list the brokers. Its authorized operations and Millrace's tags need a right on the cluster. */
 const describeCluster = guard<typeof describeClusterRequest, typeof describeClusterResponse>(
-  async (request, { go, rights }) => {
-    const whole = await go(request);
+  async (request, { call, go, rights }) => {
+    // Only a health check asks for fenced brokers, and other callers need not pay for a pass over the topics.
+    const hasHiddenTopics = request.includeFencedBrokers && hidesTopics(rights, call.services.store.image);
+    const whole = { ...(await go(request)), hasHiddenTopics };
     const seesTags = rights.has(DESCRIBE_CLUSTER) || rights.has(ACT_IN_CLUSTER);
     const response = seesTags ? whole : { ...whole, storeId: ZERO_UUID, machines: [], furtherBrokers: [] };
     if (!request.includeClusterAuthorizedOperations || response.errorCode !== ErrorCode.NONE) return response;

@@ -4,7 +4,7 @@ import type { Cluster } from "../../../cluster/client/cluster.ts";
 import { refuseError } from "../../../cluster/client/coordinators.ts";
 import { apiVersionsRequest, apiVersionsResponse } from "../../../core/wire/api/18_api_versions.ts";
 import { APIS, findApi } from "../../../core/wire/apis.ts";
-import { allBrokers } from "./brokers.ts";
+import { allBrokers } from "../../client/brokers.ts";
 import type { Command, Flags, Terminal } from "../../shell/command.ts";
 import { CONNECTION_FLAGS, withCluster } from "../../shell/connection_flags.ts";
 

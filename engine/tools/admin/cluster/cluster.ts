@@ -1,16 +1,14 @@
 import { didYouMean } from "../../../core/base/spelling.ts";
 import { keyOf } from "../../../cluster/balance/layout.ts";
 import type { Cluster } from "../../../cluster/client/cluster.ts";
-import { ConnectionLost } from "../../../cluster/client/connection_lost.ts";
 import { SystemClock } from "../../../io/clock.ts";
 import { UsageError } from "../../../core/model/errors.ts";
-import { canonicalHost, formatHostAndPort } from "../../../core/config/listener.ts";
 import { metadataRequest, metadataResponse } from "../../../core/wire/api/03_metadata.ts";
-import { allBrokers } from "./brokers.ts";
 import { interBrokerAddress } from "../../client/broker_configs.ts";
 import { risksOf } from "../../client/cluster_risks.ts";
 import type { PartitionState, Risk } from "../../client/cluster_risks.ts";
-import { queryQuorum, summaryOf } from "../../client/cluster_summary.ts";
+import { clusterStateOf } from "../../client/cluster_state.ts";
+import { summaryOf } from "../../client/cluster_summary.ts";
 import type { State } from "../../client/cluster_summary.ts";
 import { storedOrNothing } from "./stored_replicas.ts";
 import { compareReplicas } from "./cluster_compare.ts";
@@ -21,8 +19,6 @@ import { warningLine } from "../../shell/error_line.ts";
 import { tableText } from "../../shell/table.ts";
 import { currentReassignments } from "../replicas/reassignments.ts";
 import { configsOf } from "../topics/topic_description.ts";
-
-const REACH_MS_MAX = 3_000;
 
 /** `millrace cluster`: shows leaders, in-sync replicas, risks and suggested fixes on one screen. */
 export const clusterCommand: Command = {
@@ -68,18 +64,19 @@ function printStatus(flags: Flags, terminal: Terminal): Promise<number> {
     if (state.isQuorumHidden === true) {
       terminal.error(warningLine("this user may not describe the cluster: the controllers are not checked"));
     }
+    const { hasHiddenTopics = false } = state;
+    if (hasHiddenTopics)
+      terminal.error(warningLine("this user may not describe all topics: the others are not checked"));
     terminal.out(
       flags.switch("json")
-        ? `${JSON.stringify({ ...summaryOf(state), risks }, null, 2)}\n`
-        : `${stateText(state)}\n${risksText(risks)}${await lossText(state, joinAddressOf)}`,
+        ? `${JSON.stringify({ ...summaryOf(state), risks, ...(hasHiddenTopics && { hasHiddenTopics }) }, null, 2)}\n`
+        : `${stateText(state)}\n${risksText(risks, hasHiddenTopics || state.isQuorumHidden === true)}${await lossText(state, joinAddressOf)}`,
     );
     return risks.some(({ kind }) => kind === "down") ? 1 : 0;
   });
 }
 
 async function stateOf(cluster: Cluster): Promise<State> {
-  // Apache Kafka before 4.0 cannot list fenced brokers.
-  const found = await allBrokers(cluster, true).catch(() => allBrokers(cluster));
   const metadata = await cluster.any(
     { request: metadataRequest, response: metadataResponse },
     { topics: null, allowAutoTopicCreation: false },
@@ -89,82 +86,34 @@ async function stateOf(cluster: Cluster): Promise<State> {
     cluster,
     topics.map(({ name }) => name),
   );
-  // Only the controller knows them, and this command must work without one.
-  const controllers = await queryQuorum(cluster);
-  const running = controllers.quorum === null ? [] : await currentReassignments(cluster).catch(() => []);
-  const adding = new Map(running.map((each) => [keyOf(each), each.addingReplicas]));
-  const partitions = topics.flatMap(({ name: topic, partitions: all }) =>
-    all.map((each): PartitionState => ({
-      topic,
-      partition: each.partitionIndex,
-      leader: each.leaderId,
-      replicas: each.replicaNodes,
-      addingReplicas: adding.get(keyOf({ topic, partition: each.partitionIndex })) ?? [],
-      isr: each.isrNodes,
-      minInSync: configs.get(topic)!.minInSync,
-    })),
-  );
-  const inService = found.filter(({ isFenced }) => !isFenced);
-  // Replica assignments reveal the brokers that are down.
-  const missing = new Set(partitions.flatMap(({ replicas }) => replicas));
-  for (const { id } of inService) missing.delete(id);
-  return {
-    clusterId: metadata.clusterId,
-    brokers: [
-      ...(await Promise.all(
-        inService.map(async ({ firstId, host, id, machine, port, rack }) => {
-          const address = formatHostAndPort(host, port);
-          cluster.learn(id, host, port);
-          const isReached = await isReachable(cluster, id);
-          const reach = isReached ? { isRunning: true } : { unreachableAt: address };
-          const isDrained = isReached && (await storedOrNothing(cluster, id, [])).isCordoned;
-          const location = { host: canonicalHost(host), machine, rack, firstId };
-          return { id, isInService: true, address, isDrained, ...location, ...reach };
-        }),
-      )),
-      ...(await Promise.all(
-        Array.from(missing, async (id) => {
-          const listed = found.find((broker) => broker.id === id);
-          const isRunning = listed !== undefined && (await isReachable(cluster, id));
-          return { id, isInService: false, isRunning, address: null, firstId: listed?.firstId };
-        }),
-      )),
-    ].sort((one, other) => one.id - other.id),
-    partitions,
-    ...controllers,
+  const partitionsOf = async (hasController: boolean): Promise<PartitionState[]> => {
+    // Only the controller knows them, and this command must work without one.
+    const running = hasController ? await currentReassignments(cluster).catch(() => []) : [];
+    const adding = new Map(running.map((each) => [keyOf(each), each.addingReplicas]));
+    return topics.flatMap(({ name: topic, partitions }) =>
+      partitions.map((each) => ({
+        topic,
+        partition: each.partitionIndex,
+        leader: each.leaderId,
+        replicas: each.replicaNodes,
+        addingReplicas: adding.get(keyOf({ topic, partition: each.partitionIndex })) ?? [],
+        isr: each.isrNodes,
+        minInSync: configs.get(topic)!.minInSync,
+      })),
+    );
   };
-}
-
-/** A broker that responds counts as reachable, even if it rejects this user. */
-function isReachable(cluster: Cluster, brokerId: number): Promise<boolean> {
-  const { promise, resolve } = Promise.withResolvers<boolean>();
-  new SystemClock().after(REACH_MS_MAX, () => resolve(false));
-  cluster.broker(brokerId).then(
-    (client) => {
-      client.close();
-      resolve(true);
-    },
-    (error: unknown) => resolve(!(error instanceof ConnectionLost)),
-  );
-  return promise;
+  const isDrained = async (id: number): Promise<boolean> => (await storedOrNothing(cluster, id, [])).isCordoned;
+  return clusterStateOf({ cluster, controllers: cluster, clock: new SystemClock(), partitionsOf, isDrained });
 }
 
 function stateText(state: State): string {
   const { clusterId, nodes } = summaryOf(state);
   const hasMachines = nodes.some(({ machine }) => machine !== undefined);
-  const rows = nodes.map(({ address, controller, id, inSync, isDrained, isInService, leads, machine, replicas }) => [
+  const rows = nodes.map(({ address, controller, id, inSync, leads, machine, replicas, status }) => [
     String(id),
     address ?? "-",
     ...(hasMachines ? [machine ?? "-"] : []),
-    isInService === null
-      ? "-"
-      : isDrained === true
-        ? replicas > 0
-          ? "draining"
-          : "drained"
-        : isInService
-          ? "in service"
-          : "not there",
+    status ?? "-",
     controller ?? "-",
     String(leads),
     `${inSync} of ${replicas}`,
@@ -178,8 +127,8 @@ function stateText(state: State): string {
   );
 }
 
-function risksText(risks: readonly Risk[]): string {
-  if (risks.length === 0) return "Nothing is at risk.\n";
+function risksText(risks: readonly Risk[], isPartial: boolean): string {
+  if (risks.length === 0) return isPartial ? "No risk was found in what this user may see.\n" : "Nothing is at risk.\n";
   return risks.map(({ advice, kind, what }) => `${kind}: ${what}\n  -> ${advice}\n`).join("");
 }
 

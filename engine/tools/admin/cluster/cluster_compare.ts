@@ -11,7 +11,7 @@ import type { ReplicatedPartition } from "../../client/compare/replica_set.ts";
 import type { Flags, Terminal } from "../../shell/command.ts";
 import { withCluster } from "../../shell/connection_flags.ts";
 import { Progress } from "../../shell/progress.ts";
-import { allBrokers } from "./brokers.ts";
+import { allBrokers } from "../../client/brokers.ts";
 import { comparisonText, countVerdicts, exitCodeOf } from "./comparison_report.ts";
 
 export function compareReplicas(flags: Flags, positionals: readonly string[], terminal: Terminal): Promise<number> {

@@ -17,7 +17,7 @@ import { ErrorCode } from "../../../core/model/error_code.ts";
 import { UsageError } from "../../../core/model/errors.ts";
 import { unregisterBrokerRequest, unregisterBrokerResponse } from "../../../core/wire/api/64_unregister_broker.ts";
 import { removeRaftVoterRequest, removeRaftVoterResponse } from "../../../core/wire/api/81_remove_raft_voter.ts";
-import { allBrokers } from "./brokers.ts";
+import { allBrokers } from "../../client/brokers.ts";
 import type { Flags, Terminal } from "../../shell/command.ts";
 import { withCluster } from "../../shell/connection_flags.ts";
 import { Progress } from "../../shell/progress.ts";

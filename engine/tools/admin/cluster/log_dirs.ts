@@ -3,7 +3,7 @@ import { refuseError } from "../../../cluster/client/coordinators.ts";
 import { ErrorCode, errorName } from "../../../core/model/error_code.ts";
 import { UsageError } from "../../../core/model/errors.ts";
 import { describeLogDirsRequest, describeLogDirsResponse } from "../../../core/wire/api/35_describe_log_dirs.ts";
-import { allBrokers } from "./brokers.ts";
+import { allBrokers } from "../../client/brokers.ts";
 import type { Command, Flags, Terminal } from "../../shell/command.ts";
 import { CONNECTION_FLAGS, existingTopic, withCluster } from "../../shell/connection_flags.ts";
 

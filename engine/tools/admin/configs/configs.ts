@@ -12,7 +12,9 @@ import {
   listConfigResourcesResponse,
 } from "../../../core/wire/api/74_list_config_resources.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
-import { allBrokers } from "../cluster/brokers.ts";
+import { allBrokers } from "../../client/brokers.ts";
+import { refuseLockout } from "../../client/connection_lockout.ts";
+import { isLoopback } from "../../../core/config/listener.ts";
 import type { Command, Flags, Terminal } from "../../shell/command.ts";
 import { changesOf } from "./config_changes.ts";
 import { CONFIG_RESOURCES, ENTITY_FLAGS, QUOTA_ENTITIES, entitiesOf } from "./config_entities.ts";
@@ -100,6 +102,12 @@ async function alterConfigs(
   const changes = changesOf(flags, terminal);
   const name = entity.name ?? "";
   const client = await responsible(cluster, type, name);
+  // kafka-configs keeps Kafka's behaviour.
+  if (type === BROKERS && flags.script === null) {
+    const values = new Map([...changes.set, ...changes.remove.map((key) => [key, null] as const)]);
+    const nodeId = name === "" ? (await allBrokers(cluster))[0]!.id : Number(name);
+    await refuseLockout(client, { nodeId, isForAll: name === "", values }, isLoopback(client.host) ? client.host : null);
+  }
   const answer = await client.call(
     { request: incrementalAlterConfigsRequest, response: incrementalAlterConfigsResponse },
     {

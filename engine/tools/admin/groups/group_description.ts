@@ -13,7 +13,7 @@ import { oncePerTopic } from "../topics/topic_requests.ts";
 import type { TopicLookup } from "../topics/topic_requests.ts";
 import type { GroupWork } from "./group_work.ts";
 import { cellText, tableText } from "../../shell/table.ts";
-import { allBrokers } from "../cluster/brokers.ts";
+import { allBrokers } from "../../client/brokers.ts";
 import { kafkaMembersTable, kafkaPartitionsTable, kafkaStateTable } from "./kafka_group_tables.ts";
 
 /** A committed or assigned partition, as kafka-consumer-groups lays it out. */

@@ -4,6 +4,9 @@ import type { NewOffset } from "../../client/group_commit.ts";
 import { byTopicPartition, committedOffsets, describeGroup } from "../../client/groups.ts";
 import type { TopicPartition } from "../../client/groups.ts";
 import { EARLIEST, LATEST, listOffset } from "../../client/offsets.ts";
+import { planReset, uncommittedWarning } from "../../client/offset_reset.ts";
+import type { ResetTarget } from "../../client/offset_reset.ts";
+import { warningLine } from "../../shell/error_line.ts";
 import { UsageError } from "../../../core/model/errors.ts";
 import {
   DATE_TIME_FORM,
@@ -124,15 +127,25 @@ async function plan(work: GroupWork, groupId: string, target: Target): Promise<N
         : "name the topics: --topic NAME[:PARTITION,...] or --all-topics",
     );
   }
-  const planned: NewOffset[] = [];
-  const offsets = new Map(committed.map(({ offset, partition, topic }) => [`${topic}-${partition}`, offset]));
   const topicOf = oncePerTopic((name) => cluster.topic(name, false));
-  for (const { partition, topic } of named) {
-    const current = offsets.get(`${topic}-${partition}`) ?? null;
-    const offset = await newOffset(work, topicOf, { topic, partition }, target, current);
-    planned.push({ topic, partition, offset });
-  }
-  return planned.sort(byTopicPartition);
+  if (flags.switch("all-topics") && flags.script === null) await warnOfUncommitted(work, topicOf, groupId, committed);
+  return planReset(named, committed, resetTarget(work, target), async (places, timestamp) => {
+    const offsets: number[] = [];
+    for (const { partition, topic } of places) {
+      offsets.push(await listOffset(cluster, await topicOf(topic), partition, timestamp));
+    }
+    return offsets;
+  }).then((moves) => moves.map(({ partition, to, topic }) => ({ topic, partition, offset: to })));
+}
+
+async function warnOfUncommitted(
+  { terminal }: GroupWork,
+  topicOf: TopicLookup,
+  groupId: string,
+  committed: readonly TopicPartition[],
+): Promise<void> {
+  const warning = await uncommittedWarning(committed, async (name) => (await topicOf(name)).leaders.length);
+  if (warning !== null) terminal.error(warningLine(`group ${printable(groupId)}: ${warning}`));
 }
 
 /** What the file says of a group; beyond the records that there are, the nearest offset. */
@@ -161,35 +174,11 @@ async function offsetsOfFile(
   return planned.sort(byTopicPartition);
 }
 
-async function newOffset(
-  { cluster, flags }: GroupWork,
-  topicOf: TopicLookup,
-  place: TopicPartition,
-  { timestamp, way }: Target,
-  current: number | null,
-): Promise<number> {
-  const topic = await topicOf(place.topic);
-  const at = (time: number) => listOffset(cluster, topic, place.partition, time);
-  const earliest = await at(EARLIEST);
-  const latest = await at(LATEST);
-  const within = (offset: number) => Math.min(Math.max(offset, earliest), latest);
-  switch (way) {
-    case "to-earliest":
-      return earliest;
-    case "to-latest":
-      return latest;
-    case "to-current":
-      return current ?? latest;
-    case "to-offset":
-      return within(flags.number("to-offset", 0)!);
-    case "shift-by":
-      if (current !== null) return within(current + flags.number("shift-by", Number.MIN_SAFE_INTEGER)!);
-      throw new UsageError(`--shift-by: nothing is committed for ${place.topic} ${place.partition}`);
-    default: {
-      const found = await at(timestamp!);
-      return found < 0 ? latest : found;
-    }
-  }
+function resetTarget({ flags }: GroupWork, { timestamp, way }: Target): ResetTarget {
+  if (timestamp !== null) return { way: "time", value: timestamp };
+  if (way === "to-offset") return { way: "offset", value: flags.number(way, 0)! };
+  if (way === "shift-by") return { way: "shift", value: flags.number(way, Number.MIN_SAFE_INTEGER)! };
+  return { way: way === "to-earliest" ? "earliest" : way === "to-latest" ? "latest" : "current", value: 0 };
 }
 
 /** Of the ways that name a time; null for the others. */

@@ -8,7 +8,7 @@ import { SystemClock } from "../../../io/clock.ts";
 import { KafkaError, UsageError } from "../../../core/model/errors.ts";
 import { queueOf } from "../../../core/model/queue_names.ts";
 import { deleteGroupsRequest, deleteGroupsResponse } from "../../../core/wire/api/42_delete_groups.ts";
-import { allBrokers } from "../cluster/brokers.ts";
+import { allBrokers } from "../../client/brokers.ts";
 import type { Command, Flags } from "../../shell/command.ts";
 import { CONNECTION_FLAGS, withCluster } from "../../shell/connection_flags.ts";
 import { describeGroups } from "./group_description.ts";

@@ -1,5 +1,5 @@
 import type { Cluster } from "../../../cluster/client/cluster.ts";
-import { allBrokers } from "../cluster/brokers.ts";
+import { allBrokers } from "../../client/brokers.ts";
 import type { Flags, Terminal } from "../../shell/command.ts";
 import { DIRECTORY_TIMEOUT_MS } from "./reassign_execute.ts";
 import { clearThrottles, requirePartitions } from "./reassign_verify.ts";

@@ -2,7 +2,7 @@ import { misfitText } from "../../../cluster/balance/plan_space.ts";
 import { SpaceCheck } from "../../../cluster/balance/space_check.ts";
 import type { Cluster } from "../../../cluster/client/cluster.ts";
 import { UsageError } from "../../../core/model/errors.ts";
-import { allBrokers } from "../cluster/brokers.ts";
+import { allBrokers } from "../../client/brokers.ts";
 import type { Flags, Terminal } from "../../shell/command.ts";
 import { warningLine } from "../../shell/error_line.ts";
 import { missingPartitionsText } from "../topics/missing_partitions.ts";

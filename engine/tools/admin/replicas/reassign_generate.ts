@@ -2,8 +2,8 @@ import type { Cluster } from "../../../cluster/client/cluster.ts";
 import { SystemRandom } from "../../../io/random.ts";
 import { UsageError } from "../../../core/model/errors.ts";
 import { ReplicaPlacer } from "../../../cluster/metadata/plans/replica_placer.ts";
-import type { ListedBroker } from "../cluster/brokers.ts";
-import { allBrokers } from "../cluster/brokers.ts";
+import type { ListedBroker } from "../../client/brokers.ts";
+import { allBrokers } from "../../client/brokers.ts";
 import type { Flags, Terminal } from "../../shell/command.ts";
 import type { Assignment } from "./reassignment_file.ts";
 import {

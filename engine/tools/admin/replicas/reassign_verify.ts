@@ -1,6 +1,6 @@
 import type { Cluster } from "../../../cluster/client/cluster.ts";
 import { UsageError } from "../../../core/model/errors.ts";
-import { allBrokers } from "../cluster/brokers.ts";
+import { allBrokers } from "../../client/brokers.ts";
 import type { Flags, Terminal } from "../../shell/command.ts";
 import { missingPartitionsText } from "../topics/missing_partitions.ts";
 import type { Assignment } from "./reassignment_file.ts";

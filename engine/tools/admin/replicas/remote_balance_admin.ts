@@ -12,7 +12,7 @@ import {
 } from "../../../core/wire/api/44_incremental_alter_configs.ts";
 import { alterPartitionReassignmentsRequest } from "../../../core/wire/api/45_alter_partition_reassignments.ts";
 import { describeClusterRequest } from "../../../core/wire/api/60_describe_cluster.ts";
-import { allBrokers } from "../cluster/brokers.ts";
+import { allBrokers } from "../../client/brokers.ts";
 import { storedOrNothing } from "../cluster/stored_replicas.ts";
 import { batches } from "../topics/topic_requests.ts";
 import { allPartitions, currentReassignments, electLeaders, reassign } from "./reassignments.ts";

@@ -2,7 +2,7 @@ import type { Cluster } from "../../../cluster/client/cluster.ts";
 import { planFactor } from "../../../cluster/metadata/plans/replication_factor.ts";
 import type { PlacedPartition } from "../../../cluster/metadata/plans/replication_factor.ts";
 import { UsageError } from "../../../core/model/errors.ts";
-import { allBrokers } from "../cluster/brokers.ts";
+import { allBrokers } from "../../client/brokers.ts";
 import { storedOrNothing } from "../cluster/stored_replicas.ts";
 import { reassign } from "./reassignments.ts";
 

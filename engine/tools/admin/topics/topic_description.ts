@@ -4,7 +4,7 @@ import { refuseError } from "../../../cluster/client/coordinators.ts";
 import { UsageError } from "../../../core/model/errors.ts";
 import { describeConfigsRequest, describeConfigsResponse } from "../../../core/wire/api/32_describe_configs.ts";
 import { listPartitionReassignmentsRequest } from "../../../core/wire/api/46_list_partition_reassignments.ts";
-import { allBrokers } from "../cluster/brokers.ts";
+import { allBrokers } from "../../client/brokers.ts";
 import type { Flag, Flags, Terminal } from "../../shell/command.ts";
 import { CONFIG_RESOURCES } from "../configs/config_entities.ts";
 import { eligibleLeaders } from "../replicas/eligible_leaders.ts";

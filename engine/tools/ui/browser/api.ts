@@ -2,31 +2,34 @@ import type { AccessApi } from "./access_api.ts";
 import type { ListQuery, Listed, Nothing } from "./list_api.ts";
 import type { MessageApi } from "./message_api.ts";
 import type { QueueApi } from "./queue_api.ts";
+import type { SettingsApi } from "./settings_api.ts";
 
 /** The requests and responses of `POST api/NAME`. Contains only types, because browser and server both import it. */
-export interface Api extends AccessApi, MessageApi, QueueApi {
+export interface Api extends AccessApi, MessageApi, QueueApi, SettingsApi {
   overview(request: { since: number }): Overview;
   cluster(request: Nothing): ClusterView;
-  leaders(request: ListQuery): Listed<{ name: string; count: number; partitions: readonly Placement[] }>;
-  topics(request: ListQuery & { internal: boolean }): Listed<TopicRow> & { partitions: number };
+  leaders(request: ListQuery): Listed<{ name: string; count: number; partitions: readonly Placement[] }> & Visibility;
+  topics(request: ListQuery & { internal: boolean }): Listed<TopicRow> & Visibility & { partitions: number };
   topic(request: { topic: string }): TopicRow;
   partitions(request: { topic: string; skip: number }): Listed<PartitionRow>;
   createTopic(request: { topic: string; partitions: number; replicas: number; policy: string }): Nothing;
   deleteTopic(request: { topic: string }): Nothing;
-  groups(request: ListQuery & { topic: string | null }): Listed<GroupRow> & { unheard: readonly number[] };
-  group(request: { group: string }): GroupView;
-  planReset(request: { group: string; topic: string | null; way: ResetWay; value: number }): readonly Move[];
+  groups(request: ListQuery & { topic: string | null }): GroupList;
+  group(request: { group: string }): GroupView & Visibility;
+  planReset(request: { group: string; topic: string | null; way: ResetWay; value: number }): ResetPlan;
   reset(request: { group: string; moves: readonly Move[] }): Nothing;
   deleteGroup(request: { group: string }): Nothing;
-  settings(request: Resource): readonly Setting[];
-  /** A null value deletes the setting. */
-  set(request: Resource & { setting: string; value: string | null }): Nothing;
 }
 
 export type ApiRequest<Name extends keyof Api> = Parameters<Api[Name]>[0];
 export type ApiResponse<Name extends keyof Api> = ReturnType<Api[Name]>;
 
-/** This node's metrics for one second. */
+export interface Visibility {
+  /** The user may not describe some topics, so they are left out. */
+  readonly hasHiddenTopics: boolean;
+}
+
+/** This machine's metrics for one second. */
 export interface Sample {
   readonly time: number;
   readonly messagesIn: number;
@@ -37,18 +40,19 @@ export interface Sample {
   readonly cpuPercent: number;
 }
 
-export interface Overview {
+export interface Overview extends Visibility {
   /** Counts what the list of topics shows: no internal topics, and none that the user may not see. */
   readonly topics: number;
   readonly partitions: number;
-  readonly brokers: number;
-  readonly brokersInService: number;
+  /** The brokers of this machine, to which all that follows applies. */
+  readonly nodes: readonly number[];
   readonly upMs: number;
   readonly freeBytes: number;
   readonly problems: readonly string[];
   readonly samples: readonly Sample[];
-  readonly busiest: readonly BusyTopic[];
-  /** Of this node's data directories that have not failed. */
+  /** Null until it is measured. */
+  readonly busiest: readonly BusyTopic[] | null;
+  /** Of the data directories that have not failed. */
   readonly volumes: readonly VolumeRow[];
 }
 
@@ -70,7 +74,7 @@ export interface BusyTopic extends Pick<Sample, "messagesIn" | "bytesIn" | "byte
 
 export interface ClusterView {
   readonly clusterId: string | null;
-  /** Disk and log problems of the responding node. */
+  /** Disk and log problems of the responding machine, and what could not be checked. */
   readonly problems: readonly string[];
   readonly risks: readonly { readonly kind: string; readonly what: string; readonly advice: string }[];
   readonly nodes: readonly {
@@ -78,7 +82,8 @@ export interface ClusterView {
     readonly address: string | null;
     /** Absent if the addresses tell the machines. */
     readonly machine?: string;
-    readonly isInService: boolean | null;
+    /** Null for a node that is only a controller. */
+    readonly status: "in service" | "draining" | "drained" | "no response" | "not there" | null;
     readonly controller: string | null;
     readonly leads: number;
     readonly replicas: number;
@@ -105,7 +110,7 @@ export interface TopicRow extends TopicFigures {
   readonly name: string;
   readonly partitions: number;
   readonly replicas: number;
-  readonly state: "healthy" | "under-replicated" | "offline";
+  readonly state: "healthy" | "under-replicated" | "offline" | "no response";
 }
 
 export interface PartitionRow extends Placement {
@@ -125,6 +130,12 @@ export interface GroupRow extends GroupFigures {
   readonly name: string;
   readonly type: string;
   readonly state: string;
+}
+
+export interface GroupList extends Listed<GroupRow>, Visibility {
+  /** Why groups may be missing, apart from permissions. */
+  readonly gaps: readonly string[];
+  readonly mayHideGroups: boolean;
 }
 
 export interface GroupView {
@@ -157,21 +168,13 @@ export type ResetWay = "earliest" | "latest" | "time" | "offset" | "shift";
 export interface Move {
   readonly topic: string;
   readonly partition: number;
-  readonly from: number;
+  /** Null if the group has no commit there. */
+  readonly from: number | null;
   readonly to: number;
-  readonly end: number;
 }
 
-export interface Resource {
-  readonly kind: "topic" | "broker";
-  readonly name: string;
-}
-
-export interface Setting {
-  readonly name: string;
-  readonly value: string | null;
-  readonly source: string;
-  readonly isReadOnly: boolean;
-  readonly isSensitive: boolean;
-  readonly help: string | null;
+export interface ResetPlan {
+  /** With the range of each log. */
+  readonly moves: readonly (Move & { readonly start: number; readonly end: number })[];
+  readonly warning: string | null;
 }

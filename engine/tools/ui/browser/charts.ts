@@ -20,6 +20,7 @@ export class Chart {
   #points: Point[] = [];
   /** The pointer position, from 0 (left) to 1 (right). */
   #pointer: number | null = null;
+  #isUnknown = false;
 
   constructor(title: string, format: (value: number) => string, colour = 0) {
     this.#title = title;
@@ -45,8 +46,10 @@ export class Chart {
     this.#draw();
   }
 
+  /** Null: the current value is unknown. */
   addNow(value: number | null): void {
-    if (value !== null) this.add([{ time: Date.now(), value }]);
+    this.#isUnknown = value === null;
+    this.add(value === null ? [] : [{ time: Date.now(), value }]);
   }
 
   #draw(): void {
@@ -56,7 +59,7 @@ export class Chart {
     const xOf = (time: number) => 100 - ((end - time) / spanMs) * 100;
     const peak = Math.max(0, ...points.map(({ value }) => value));
     const picked = pointer === null ? undefined : points.find(({ time }) => xOf(time) >= pointer * 100);
-    const shown = picked ?? points.at(-1);
+    const shown = picked ?? (this.#isUnknown ? undefined : points.at(-1));
     const aside = picked === undefined ? `peak ${this.#format(peak)}` : timeOfDay(picked.time);
     show(
       this.element,
@@ -72,7 +75,12 @@ export class Chart {
         ),
         picked !== undefined && svg("path", { class: "line", d: `M${xOf(picked.time)} 0V100` }),
       ),
-      h("div.axis", {}, h("span", {}, `${duration(spanMs)} ago`), h("span", {}, "now")),
+      h(
+        "div.axis",
+        {},
+        h("span", {}, `${duration(spanMs)} ago`),
+        h("span", {}, this.#isUnknown ? "last known" : "now"),
+      ),
     );
   }
 }

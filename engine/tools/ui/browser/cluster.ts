@@ -7,6 +7,7 @@ import {
   bar,
   filterBox,
   heading,
+  hiddenTopics,
   listQuery,
   live,
   nameLink,
@@ -31,8 +32,13 @@ function leaderChip({ isr, leader, replicas }: Placement, partition: number): Ch
   return nodeChip(leader, isr.length >= replicas.length, title);
 }
 
-function service(isInService: boolean | null): Child {
-  return isInService === null ? UNKNOWN : isInService ? badge("good", "in service") : badge("bad", "not there");
+export function isDown({ status }: ClusterView["nodes"][number]): boolean {
+  return status === "no response" || status === "not there";
+}
+
+function service(node: ClusterView["nodes"][number]): Child {
+  if (node.status === null) return UNKNOWN;
+  return badge(isDown(node) ? "bad" : node.status === "in service" ? "good" : "quiet", node.status);
 }
 
 export function riskNotice({ advice, kind, what }: ClusterView["risks"][number]): Child {
@@ -48,13 +54,13 @@ export function clusterView(view: View): Child {
     return [
       risks.length + problems.length === 0 && notice("good", "Nothing is at risk."),
       risks.map(riskNotice),
-      problems.map((line) => notice("warn", h("b", {}, `node ${view.node.id}: `), line)),
+      problems.map((line) => notice("warn", line)),
       table(
         [
           { title: "Node", cell: ({ id }) => nodeChip(id) },
           { title: "Address", look: "wide", cell: ({ address }) => h("code", {}, address ?? UNKNOWN) },
           ...(nodes.some(({ machine }) => machine !== undefined) ? [machineColumn] : []),
-          { title: "Broker", cell: ({ isInService }) => service(isInService) },
+          { title: "Broker", cell: service },
           { title: "Controller", cell: ({ controller }) => controller ?? UNKNOWN },
           { title: "In sync", look: "number wide", cell: (one) => `${count(one.inSync)} of ${count(one.replicas)}` },
           { title: "Leads", look: "number", cell: ({ leads }) => bar(leads, most) },
@@ -65,8 +71,9 @@ export function clusterView(view: View): Child {
       h("p.faint", {}, "Cluster id ", h("code", {}, clusterId)),
     ];
   });
-  const map = live(view, async (refresh) =>
-    pagedTable(
+  const map = live(view, async (refresh) => {
+    const page = await call("leaders", listQuery(), view.signal);
+    const list = pagedTable(
       [
         { title: "Topic", sort: "name", look: "third", cell: ({ name }) => nameLink("topics", name) },
         {
@@ -78,11 +85,12 @@ export function clusterView(view: View): Child {
           ],
         },
       ],
-      await call("leaders", listQuery(), view.signal),
-      "No topics yet.",
+      page,
+      page.hasHiddenTopics ? "No topics that you may see." : "No topics yet.",
       refresh,
-    ),
-  );
+    );
+    return [hiddenTopics(page, "The risks above include them."), list];
+  });
   const legend = h("span.faint", {}, "Dashed: a replica is not in sync.");
   return [
     heading("Cluster", null),

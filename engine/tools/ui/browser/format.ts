@@ -28,6 +28,7 @@ export function flow(bytes: number): string {
 }
 
 export function duration(ms: number): string {
+  if (ms < 1000) return `${Math.round(ms)} ms`;
   const units = [
     [86_400_000, "d"],
     [3_600_000, "h"],

@@ -1,24 +1,45 @@
-import type { GroupOffset, GroupView } from "./api.ts";
+import type { GroupOffset, GroupView, Visibility } from "./api.ts";
 import { Chart } from "./charts.ts";
 import { deleteDialog } from "./dialogs.ts";
 import { h, show } from "./dom.ts";
 import type { Child } from "./dom.ts";
 import { UNKNOWN, count } from "./format.ts";
 import { groupState } from "./groups.ts";
-import { bar, button, figures, heading, live, nameLink, notice, pageOf, pagedTable, table } from "./parts.ts";
+import {
+  bar,
+  button,
+  figures,
+  heading,
+  hiddenTopics,
+  live,
+  nameLink,
+  notice,
+  pageOf,
+  pagedTable,
+  table,
+} from "./parts.ts";
 import { linkTo } from "./place.ts";
 import { resetDialog } from "./reset.ts";
 import { call } from "./server.ts";
 import type { View } from "./server.ts";
 
+const OFFSET_LOSS =
+  "This deletes the group's offsets. Its consumers then start where their auto.offset.reset says, " +
+  "and read messages again or skip them.";
+const SHARE_LOSS =
+  "This deletes the record of which messages are done. Its consumers then read messages again or skip them. " +
+  "If the group belongs to a queue, finished jobs run again.";
+
 export function groupView(view: View, group: string): Child {
   const chart = new Chart("Lag", count, 3);
   const lists = h("div.stack");
   const reset = h("button.primary", { disabled: true }, "Reset offsets");
+  let isShared = false;
   const top = live(view, async (refresh) => {
     const found = await call("group", { group }, view.signal);
-    const { coordinator, deadLetters, lag, members, offsets, state, type } = found;
-    reset.disabled = type === "share" || offsets.every(({ committed }) => committed === null);
+    const { coordinator, deadLetters, lag, members, state, type } = found;
+    reset.disabled = type === "share";
+    isShared = type === "share";
     reset.onclick = () => resetDialog(group, found, refresh);
     chart.addNow(lag);
     show(lists, listsOf(found, refresh));
@@ -27,17 +48,21 @@ export function groupView(view: View, group: string): Child {
     return figures({ State: groupState(state), Type: type, Members: members.length, Coordinator: place, ...queue });
   });
   const remove = () =>
-    deleteDialog(group, "This deletes the group's offsets. Messages are not affected.", async () => {
+    deleteDialog(group, isShared ? SHARE_LOSS : OFFSET_LOSS, async () => {
       await call("deleteGroup", { group });
       location.hash = linkTo("groups");
     });
   return [heading(group, "Groups", button("Delete", remove), reset), top.element, chart.element, lists];
 }
 
-function listsOf({ members, offsets }: GroupView, refresh: () => void): Child {
+function listsOf(group: GroupView & Visibility, refresh: () => void): Child {
+  const { members, offsets, type } = group;
   const most = offsets.reduce((max, { lag }) => Math.max(max, lag ?? 0), 0);
   return [
     h("h2", {}, "Offsets"),
+    type === "share" && notice("quiet", "The offsets of a share group cannot be reset here."),
+    hiddenTopics(group, "Offsets and lag leave them out."),
+    offsets.some(({ end }) => end === null) && notice("warn", "A leader does not respond, so some lag is unknown."),
     offsets.some(({ committed, lag }) => committed === null && (lag ?? 0) > 0) &&
       notice("quiet", "Where the group has no commit yet, all messages of the partition count as lag."),
     pagedTable<GroupOffset>(

@@ -2,13 +2,14 @@ import type { GroupRow } from "./api.ts";
 import { trends } from "./charts.ts";
 import { h } from "./dom.ts";
 import type { Child } from "./dom.ts";
-import { count } from "./format.ts";
-import { badge, filterBox, listQuery, live, nameLink, notice, pagedTable } from "./parts.ts";
+import { UNKNOWN, count } from "./format.ts";
+import { badge, filterBox, hiddenTopics, listQuery, live, nameLink, notice, pagedTable } from "./parts.ts";
 import type { Column } from "./parts.ts";
 import { call } from "./server.ts";
 import type { View } from "./server.ts";
 
 const TOPICS_NAMED = 2;
+const NO_LAG = `${UNKNOWN} is no lag of 0: the group has no offsets, or a coordinator or a leader does not respond.`;
 
 export function groupState(state: string): Child {
   return badge(state === "Stable" ? "good" : state === "Empty" ? "quiet" : "warn", state);
@@ -31,9 +32,14 @@ export function groupList(view: View, topic: string | null): Child {
   ];
   const list = live(view, async (refresh) => {
     const page = await call("groups", { ...listQuery(), topic }, view.signal);
+    const isWhole = page.gaps.length === 0 && !page.mayHideGroups;
+    const none = isWhole ? "No groups yet. One appears when a consumer joins or commits." : "No groups to show.";
     return [
-      page.unheard.map((id) => notice("warn", `Node ${id} does not respond: its groups are missing.`)),
-      pagedTable(columns, page, "No groups yet. One appears when a consumer joins or commits.", refresh),
+      page.gaps.map((line) => notice("warn", line)),
+      page.mayHideGroups && notice("quiet", "Only the groups that you may describe are shown."),
+      page.total > 0 && hiddenTopics(page, "The lag leaves them out."),
+      pagedTable(columns, page, none, refresh),
+      page.rows.some(({ lag }) => lag === null) && h("p.faint", {}, NO_LAG),
     ];
   });
   return [h("div.row", {}, filterBox("Filter groups", list.refresh)), list.element];

@@ -1,10 +1,10 @@
 import type { BusyTopic, ClusterView, VolumeRow } from "./api.ts";
 import { Chart } from "./charts.ts";
-import { riskNotice } from "./cluster.ts";
+import { isDown, riskNotice } from "./cluster.ts";
 import { h, show } from "./dom.ts";
 import type { Child } from "./dom.ts";
 import { UNKNOWN, count, duration, flow, rate, size } from "./format.ts";
-import { badge, figures, heading, live, nameLink, notice, table } from "./parts.ts";
+import { badge, figures, heading, hiddenTopics, live, nameLink, notice, table } from "./parts.ts";
 import type { Column } from "./parts.ts";
 import { call } from "./server.ts";
 import type { View } from "./server.ts";
@@ -55,8 +55,11 @@ export function overviewView(view: View): Child {
     ["memoryBytes", new Chart("Memory", size, 5)],
   ] as const;
   const [volumes, busiest] = [h("div"), h("div")];
+  const liveTitle = h("h2", {}, "Live");
+  const volumesTitle = h("h2", {}, "Volumes");
+  const busiestTitle = h("h2", {}, "Busiest topics");
   let since = 0;
-  let risks: ClusterView["risks"] | null = null;
+  let cluster: ClusterView | null = null;
   const top = live(
     view,
     async () => {
@@ -65,17 +68,24 @@ export function overviewView(view: View): Child {
       since = fresh.at(-1)?.time ?? since;
       for (const [name, chart] of charts) chart.add(fresh.map((one) => ({ time: one.time, value: one[name] })));
       show(volumes, table(VOLUME_COLUMNS, now.volumes, "All data directories have failed."));
-      show(busiest, table(COLUMNS, now.busiest, "No client is producing or consuming."));
+      const machine = `${now.nodes.length === 1 ? "node" : "nodes"} ${now.nodes.join(", ")}`;
+      const subject = now.hasHiddenTopics ? "No topic that you may see" : "No topic";
+      const idle = now.busiest === null ? "Measuring…" : `${subject} has traffic on ${machine}.`;
+      show(busiest, table(COLUMNS, now.busiest ?? [], idle));
+      show(liveTitle, `Live on ${machine}`);
+      show(volumesTitle, `Volumes of ${machine}`);
+      show(busiestTitle, `Busiest topics on ${machine}`);
       return [
         figures({
-          State: stateBadge(problems, risks),
-          Brokers: `${now.brokersInService} of ${now.brokers}`,
+          State: stateBadge(problems, cluster),
+          Brokers: brokersOf(cluster),
           Topics: count(now.topics),
           Partitions: count(now.partitions),
           "Free disk space": size(now.freeBytes),
           Uptime: duration(now.upMs),
         }),
         problems.map((line) => notice("warn", line)),
+        hiddenTopics(now, "The state includes them, and the counts do not."),
       ];
     },
     1_000,
@@ -83,15 +93,17 @@ export function overviewView(view: View): Child {
   const atRisk = live(
     view,
     async () => {
-      const before = stateOf(risks);
+      const verdict = (): string => `${stateOf(cluster)} ${brokersOf(cluster)}`;
+      const before = verdict();
       try {
-        ({ risks } = await call("cluster", {}, view.signal));
-        return risks.map(riskNotice);
+        cluster = await call("cluster", {}, view.signal);
+        const down = cluster.nodes.filter(isDown).map(({ id, status }) => notice("bad", `node ${id}: ${status}`));
+        return [down, cluster.risks.map(riskNotice)];
       } catch (error) {
-        risks = null;
+        cluster = null;
         throw error;
       } finally {
-        if (stateOf(risks) !== before) top.refresh();
+        if (verdict() !== before) top.refresh();
       }
     },
     RISKS_MS,
@@ -100,27 +112,32 @@ export function overviewView(view: View): Child {
     heading("Overview", null),
     top.element,
     atRisk.element,
-    h("h2", {}, `Live on node ${view.node.id}`),
+    liveTitle,
     h(
       "div.charts",
       {},
       charts.map(([, chart]) => chart.element),
     ),
-    h("h2", {}, `Volumes of node ${view.node.id}`),
+    volumesTitle,
     volumes,
-    h("h2", {}, "Busiest topics"),
+    busiestTitle,
     busiest,
   ];
 }
 
 /** Returns null while the risks are unknown. */
-function stateOf(risks: ClusterView["risks"] | null): string | null {
-  return risks === null ? null : (risks.at(0)?.kind ?? "healthy"); // outages sort first
+function stateOf(cluster: ClusterView | null): string | null {
+  return cluster === null ? null : (cluster.risks.at(0)?.kind ?? "healthy"); // outages sort first
 }
 
-function stateBadge(problems: readonly string[], risks: ClusterView["risks"] | null): Child {
-  const state = stateOf(risks);
+function brokersOf(cluster: ClusterView | null): string {
+  const brokers = cluster?.nodes.filter(({ status }) => status !== null);
+  return brokers === undefined ? UNKNOWN : `${brokers.filter((node) => !isDown(node)).length} of ${brokers.length}`;
+}
+
+function stateBadge(problems: readonly string[], cluster: ClusterView | null): Child {
+  const state = stateOf(cluster);
   if (state !== null && state !== "healthy") return badge(state === "down" ? "bad" : "warn", state);
-  if (problems.length > 0) return badge("warn", "needs attention");
+  if (problems.length > 0 || cluster?.nodes.some(isDown) === true) return badge("warn", "needs attention");
   return state === null ? UNKNOWN : badge("good", state);
 }

@@ -1,13 +1,16 @@
 /** Components shared by all views. */
 import type { ListQuery, Listed } from "./list_api.ts";
+import type { Visibility } from "./api.ts";
 import { h, show } from "./dom.ts";
 import type { Child } from "./dom.ts";
-import { count, localTime } from "./format.ts";
+import { count, localTime, timeOfDay } from "./format.ts";
 import { choose, chosen, linkTo } from "./place.ts";
 import { rest } from "./server.ts";
 import type { View } from "./server.ts";
 
 const REFRESH_MS = 2_000;
+/** A refresh that takes longer than this marks the content as old. */
+const OVERDUE_MS = 6_000;
 const TYPING_MS = 150;
 const ROWS_MAX = 50;
 
@@ -36,7 +39,11 @@ export function withCommands(sentence: string): Child {
 }
 
 export function failure(error: unknown): Child {
-  return notice("bad", withCommands(error instanceof Error ? error.message : String(error)));
+  return notice("bad", withCommands(messageOf(error)));
+}
+
+function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
 }
 
 export function loading(): HTMLElement {
@@ -110,20 +117,35 @@ export interface Live {
   readonly refresh: () => void;
 }
 
-/** A part of a view that refreshes periodically. While refreshes fail, it shows its last content dimmed. */
+/** A part of a view that refreshes periodically. While refreshes fail or hang, it dims and dates its last content. */
 export function live({ signal }: View, draw: (refresh: () => void) => Promise<Child>, everyMs = REFRESH_MS): Live {
   const [trouble, content, sign] = [h("div"), h("div.stack.content"), loading()];
   const element = h("div.stack.live", {}, trouble, content);
   let newest = 0;
+  let drawnAt: number | null = null;
+  const markStale = (tone: Tone, reason: string): void => {
+    const age = drawnAt !== null && [h("br"), `What is shown is from ${timeOfDay(drawnAt)}.`];
+    show(trouble, notice(tone, withCommands(reason), age));
+    content.classList.add("stale");
+  };
   const run = async () => {
     const own = ++newest;
     const isWanted = () => own === newest && !signal.aborted;
     while (isWanted()) {
+      const overdue = setTimeout(
+        () => isWanted() && markStale("warn", "The cluster has not responded yet."),
+        OVERDUE_MS,
+      );
       const [result] = await Promise.allSettled([draw(refresh)]);
+      clearTimeout(overdue);
       if (!isWanted()) return;
-      if (result.status === "fulfilled") show(content, result.value);
-      show(trouble, result.status === "rejected" && failure(result.reason));
-      content.classList.toggle("stale", result.status === "rejected");
+      if (result.status === "rejected") markStale("bad", messageOf(result.reason));
+      else {
+        drawnAt = Date.now();
+        show(content, result.value);
+        show(trouble);
+        content.classList.remove("stale");
+      }
       content.ariaBusy = "false";
       sign.remove();
       await rest(everyMs);
@@ -136,6 +158,31 @@ export function live({ signal }: View, draw: (refresh: () => void) => Promise<Ch
   };
   refresh();
   return { element, refresh };
+}
+
+/**
+ * Shows the effect of a form while it is edited. `refresh` disables the action, and `draw` enables it if its plan is
+ * still the newest.
+ */
+export function previewer(action: HTMLButtonElement, draw: (isNewest: () => boolean) => Promise<Child>): Live {
+  const element = h("div.stack.preview");
+  let newest = 0;
+  const run = async (own: number): Promise<void> => {
+    const isNewest = (): boolean => own === newest;
+    if (!isNewest()) return;
+    const content = await draw(isNewest).catch(failure);
+    if (isNewest()) show(element, content);
+  };
+  const refresh = (): void => {
+    action.disabled = true;
+    show(element, loading());
+    setTimeout(run, TYPING_MS, ++newest);
+  };
+  return { element, refresh };
+}
+
+export function hiddenTopics({ hasHiddenTopics }: Visibility, consequence: string = "They are not shown."): Child {
+  return hasHiddenTopics && notice("quiet", `You may not describe some topics. ${consequence}`);
 }
 
 export interface Column<Row> {

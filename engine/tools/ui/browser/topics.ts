@@ -5,14 +5,14 @@ import { h } from "./dom.ts";
 import type { Child } from "./dom.ts";
 import { count, counted, rate, size } from "./format.ts";
 import { badge, button, field, filterBox, heading, listQuery, live } from "./parts.ts";
-import { nameLink, pagedTable, select, toggle } from "./parts.ts";
+import { hiddenTopics, nameLink, pagedTable, select, toggle } from "./parts.ts";
 import type { Column } from "./parts.ts";
 import { chosen, linkTo } from "./place.ts";
 import { call } from "./server.ts";
 import type { View } from "./server.ts";
 
 export function topicState({ state }: TopicRow): Child {
-  return badge(state === "healthy" ? "good" : state === "offline" ? "bad" : "warn", state);
+  return badge(state === "healthy" ? "good" : state === "under-replicated" ? "warn" : "bad", state);
 }
 
 export function topicsView(view: View): Child {
@@ -29,8 +29,11 @@ export function topicsView(view: View): Child {
   ];
   const list = live(view, async (refresh) => {
     const page = await call("topics", { ...listQuery(), internal: chosen("internal") !== "" }, view.signal);
+    const none = "No topics yet. Create one, or let a producer write to one.";
     return [
-      pagedTable(columns, page, "No topics yet. Create one, or let a producer write to one.", refresh),
+      hiddenTopics(page),
+      pagedTable(columns, page, page.hasHiddenTopics ? "No topics that you may see." : none, refresh),
+      page.total > 0 && !view.node.seesCluster && h("p.faint", {}, "Sizes need Describe on the cluster."),
       page.total > 0 &&
         h("p.faint", {}, `${counted(page.total, "topic")} with ${counted(page.partitions, "partition")}`),
     ];
@@ -44,7 +47,9 @@ export function topicsView(view: View): Child {
 
 function createDialog(): void {
   const name = h("input", { required: true, autocapitalize: "none" });
-  const [partitions, replicas] = [0, 1].map(() => h("input", { type: "number", min: "1", placeholder: "default" }));
+  const [partitions, replicas] = ["100000", "32767"].map((max) =>
+    h("input", { type: "number", min: "1", max, placeholder: "default" }),
+  );
   const policy = select(["", "delete", "compact", "compact,delete"].map((each) => [each, each || "default"]));
   changeDialog(
     "New topic",
