@@ -258,7 +258,8 @@ function counted(partitions: readonly PartitionState[]): string {
   if (named.length > NAMES_SHOWN_MAX) names.push("...");
   const { length } = partitions;
   if (named.length === 0 && length === 1) return "a partition of a topic that you may not describe has";
-  if (named.length < length) names.push(`${length - named.length} in topics that you may not describe`);
+  const others = named.length === 0 ? "" : `${length - named.length} `;
+  if (named.length < length) names.push(`${others}in topics that you may not describe`);
   return length === 1 ? `partition ${names[0]} has` : `${length} partitions (${names.join(", ")}) have`;
 }
 

@@ -21,6 +21,7 @@ import { brokersOf } from "./nodes.ts";
 import { Refusal } from "./refusal.ts";
 import { requirePermission, may, unheard } from "./request_context.ts";
 import type { RequestContext } from "./request_context.ts";
+import { partitionCountOf } from "./topics.ts";
 import { compareText, sortSteps } from "../../core/base/sort_steps.ts";
 import { requestTurn } from "../../server/kafka/turns.ts";
 
@@ -105,7 +106,13 @@ export async function showGroup(
   { group }: ApiRequest<"group">,
 ): Promise<ApiResponse<"group">> {
   const view = await viewOf(context, await existingGroup(context, group));
-  return { ...view, hasHiddenTopics: hidesTopics(context.rights, context.image) };
+  const topics = new Set(view.offsets.map(({ topic }) => topic));
+  const partitions = partitionCountOf([...topics].flatMap((name) => context.image.topic(name) ?? []));
+  return {
+    ...view,
+    uncounted: Math.max(0, partitions - view.offsets.length),
+    hasHiddenTopics: hidesTopics(context.rights, context.image),
+  };
 }
 
 export async function existingGroup(context: RequestContext, groupId: string): Promise<DescribedGroup> {

@@ -111,7 +111,7 @@ describe.skipIf(CHROMIUM === null)("operations in a browser", () => {
       await site.write("week", [Array.from({ length: 1_200 }, () => ({ value: "v", timestamp: String(BEGAN) }))]);
       await edit("topics/week/settings", "retention.ms", "7");
       await see("From 7 d to 7 ms.");
-      await see("Messages older than 7 ms are deleted. This deletes up to 1,200 messages in 1 topic now");
+      await see("Messages older than 7 ms are deleted. This deletes up to 1,200 messages now");
       await look("retention");
       await page.keyboard.press("Enter");
       await page.getByLabel(/^Value for/).fill("14 d");
@@ -166,10 +166,11 @@ describe.skipIf(CHROMIUM === null)("operations in a browser", () => {
       await accept();
       await press("Save");
       await see("default", "table");
+      await look("cluster-settings");
       await page.setViewportSize(PHONE);
       await see("node 1001", "table");
       await see("default", "table");
-      await look("cluster-settings");
+      await page.setViewportSize(DESK);
 
       await edit("settings", "min.insync.replicas", "2");
       await accept();
@@ -208,6 +209,7 @@ describe.skipIf(CHROMIUM === null)("operations in a browser", () => {
       await site.write("thirds", [Array.from({ length: 60 }, (_, n) => message(n))]);
       await site.commit("partial", "thirds", [20]);
       await go("groups/partial");
+      await see("The lag leaves out 2 partitions with neither a commit nor a consumer.");
       await press("Reset offsets");
       await field("To").selectOption("offset");
       await see("Enter a whole number.");
@@ -368,7 +370,7 @@ describe.skipIf(CHROMIUM === null)("operations in a browser", () => {
     await nodes.node(3).kill();
     await open(await alice.as("bob", 'b"ob'));
     await go("cluster");
-    await see("27 partitions (27 in topics that you may not describe) have no leader");
+    await see("27 partitions (in topics that you may not describe) have no leader");
     await see("No topics that you may see.");
     await look("hidden-topics");
     expect(await page.locator("main").innerText()).not.toMatch(/confidential|Nothing is at risk/);

@@ -15,7 +15,7 @@ export interface Api extends AccessApi, MessageApi, QueueApi, SettingsApi {
   createTopic(request: { topic: string; partitions: number; replicas: number; policy: string }): Nothing;
   deleteTopic(request: { topic: string }): Nothing;
   groups(request: ListQuery & { topic: string | null }): GroupList;
-  group(request: { group: string }): GroupView & Visibility;
+  group(request: { group: string }): GroupDetails;
   planReset(request: { group: string; topic: string | null; way: ResetWay; value: number }): ResetPlan;
   reset(request: { group: string; moves: readonly Move[] }): Nothing;
   deleteGroup(request: { group: string }): Nothing;
@@ -152,6 +152,11 @@ export interface GroupView {
     readonly partitions: number;
   }[];
   readonly offsets: readonly GroupOffset[];
+}
+
+export interface GroupDetails extends GroupView, Visibility {
+  /** How many partitions of its topics have neither a commit nor a consumer. */
+  readonly uncounted: number;
 }
 
 export interface GroupOffset {

@@ -1,9 +1,9 @@
-import type { GroupOffset, GroupView, Visibility } from "./api.ts";
+import type { GroupDetails, GroupOffset } from "./api.ts";
 import { Chart } from "./charts.ts";
 import { deleteDialog } from "./dialogs.ts";
 import { h, show } from "./dom.ts";
 import type { Child } from "./dom.ts";
-import { UNKNOWN, count } from "./format.ts";
+import { UNKNOWN, count, counted } from "./format.ts";
 import { groupState } from "./groups.ts";
 import {
   bar,
@@ -55,12 +55,14 @@ export function groupView(view: View, group: string): Child {
   return [heading(group, "Groups", button("Delete", remove), reset), top.element, chart.element, lists];
 }
 
-function listsOf(group: GroupView & Visibility, refresh: () => void): Child {
-  const { members, offsets, type } = group;
+function listsOf(group: GroupDetails, refresh: () => void): Child {
+  const { members, offsets, type, uncounted } = group;
   const most = offsets.reduce((max, { lag }) => Math.max(max, lag ?? 0), 0);
   return [
     h("h2", {}, "Offsets"),
     type === "share" && notice("quiet", "The offsets of a share group cannot be reset here."),
+    uncounted > 0 &&
+      notice("quiet", `The lag leaves out ${counted(uncounted, "partition")} with neither a commit nor a consumer.`),
     hiddenTopics(group, "Offsets and lag leave them out."),
     offsets.some(({ end }) => end === null) && notice("warn", "A leader does not respond, so some lag is unknown."),
     offsets.some(({ committed, lag }) => committed === null && (lag ?? 0) > 0) &&

@@ -67,22 +67,23 @@ export function settingDialog(resource: Resource, setting: Setting, done: () => 
   );
 }
 
-function effectOf({ isSensitive, name, value: before }: Setting, { keepers, risks, value }: SettingPlan): Child {
+function effectOf({ isSensitive, name, scope, value: before }: Setting, { keepers, risks, value }: SettingPlan): Child {
   const shown = (text: string | null, absent: string): Child =>
     h("b", {}, text === null ? absent : (meaningOf(name, text) ?? (text || "empty")));
   const kept = `It does not apply to ${keepers.map((id) => `node ${id}`).join(", ")}, where another value is set.`;
   return [
     !isSensitive && h("p", {}, "From ", shown(before, "not set"), " to ", shown(value, "the default"), "."),
     keepers.length > 0 && notice("warn", kept),
-    risks.map((risk) => notice("warn", riskText(risk))),
+    risks.map((risk) => notice("warn", riskText(risk, scope === "topic"))),
   ];
 }
 
-function riskText(risk: SettingRisk): string {
+function riskText(risk: SettingRisk, isOfTopic: boolean): string {
   if (risk.kind === "other") return risk.text;
   const loss = (amount: string | null, verb: string): string => {
     if (amount === null) return `How much this ${verb} now is unknown: a leader or a permission is missing.`;
-    return `This ${verb} up to ${amount} in ${counted(risk.topics, "topic")} now, and cannot be undone.`;
+    const where = isOfTopic ? "" : ` in ${counted(risk.topics, "topic")}`;
+    return `This ${verb} up to ${amount}${where} now, and cannot be undone.`;
   };
   if (risk.kind === "size") {
     const limit = risk.bytes === null ? "its retention.bytes" : size(risk.bytes);
