@@ -69,5 +69,6 @@ export async function uncommittedWarning(
   }
   if (parts.length === 0) return null;
   const shown = [...parts.slice(0, TOPICS_NAMED_MAX), ...(parts.length > TOPICS_NAMED_MAX ? ["..."] : [])];
-  return `partitions without a commit are not reset (${shown.join(", ")}): name the topic to reset all of its partitions`;
+  const advice = "name the topic to reset all of its partitions";
+  return `partitions without a commit are not reset (${shown.join(", ")}): ${advice}`;
 }

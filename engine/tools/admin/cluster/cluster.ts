@@ -70,7 +70,7 @@ function printStatus(flags: Flags, terminal: Terminal): Promise<number> {
     terminal.out(
       flags.switch("json")
         ? `${JSON.stringify({ ...summaryOf(state), risks, ...(hasHiddenTopics && { hasHiddenTopics }) }, null, 2)}\n`
-        : `${stateText(state)}\n${risksText(risks, hasHiddenTopics || state.isQuorumHidden === true)}${await lossText(state, joinAddressOf)}`,
+        : `${stateText(state)}\n${risksText(risks, state)}${await lossText(state, joinAddressOf)}`,
     );
     return risks.some(({ kind }) => kind === "down") ? 1 : 0;
   });
@@ -127,7 +127,8 @@ function stateText(state: State): string {
   );
 }
 
-function risksText(risks: readonly Risk[], isPartial: boolean): string {
+function risksText(risks: readonly Risk[], state: State): string {
+  const isPartial = state.hasHiddenTopics === true || state.isQuorumHidden === true;
   if (risks.length === 0) return isPartial ? "No risk was found in what this user may see.\n" : "Nothing is at risk.\n";
   return risks.map(({ advice, kind, what }) => `${kind}: ${what}\n  -> ${advice}\n`).join("");
 }

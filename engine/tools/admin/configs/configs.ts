@@ -106,7 +106,8 @@ async function alterConfigs(
   if (type === BROKERS && flags.script === null) {
     const values = new Map([...changes.set, ...changes.remove.map((key) => [key, null] as const)]);
     const nodeId = name === "" ? (await allBrokers(cluster))[0]!.id : Number(name);
-    await refuseLockout(client, { nodeId, isForAll: name === "", values }, isLoopback(client.host) ? client.host : null);
+    const address = isLoopback(client.host) ? client.host : null;
+    await refuseLockout(client, { nodeId, isForAll: name === "", values }, address);
   }
   const answer = await client.call(
     { request: incrementalAlterConfigsRequest, response: incrementalAlterConfigsResponse },
