@@ -27,8 +27,7 @@ const OFFSET_LOSS =
   "This deletes the group's offsets. Its consumers then start where their auto.offset.reset says, " +
   "and read messages again or skip them.";
 const SHARE_LOSS =
-  "This deletes the record of which messages are done. Its consumers then read messages again or skip them. " +
-  "If the group belongs to a queue, finished jobs run again.";
+  "This deletes the record of which messages are done. Its consumers then read messages again or skip them.";
 
 export function groupView(view: View, group: string): Child {
   const chart = new Chart("Lag", count, 3);
