@@ -1,6 +1,5 @@
 import { logIn } from "../cluster/client/sasl_login.ts";
 import type { Credentials, DeriveKey } from "../cluster/client/sasl_login.ts";
-import type { MetadataImage } from "../cluster/metadata/image.ts";
 import type { MechanismName } from "../core/config/listener_security.ts";
 import { ErrorCode } from "../core/model/error_code.ts";
 import { KafkaError } from "../core/model/errors.ts";
@@ -10,19 +9,23 @@ import { ignore, sleep } from "../io/async/wait.ts";
 import type { Clock } from "../io/clock.ts";
 import { saltedPasswordOffLoop } from "../io/crypto/scram_keys.ts";
 import type { Logger } from "../io/logger.ts";
+import { watchCredential } from "../server/kafka/credential_watch.ts";
+import type { IsValid } from "../server/kafka/credential_watch.ts";
 import type { Gate, Mechanism, SaslRules } from "../server/kafka/guard.ts";
 import type { HttpRequest } from "../server/net/http.ts";
-import type { SaslStep } from "../server/security/sasl_exchange.ts";
 import { RegistryCode, RegistryError } from "./state/errors.ts";
 
 export interface LoginParts {
   readonly gate: Gate;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly image: () => MetadataImage;
 }
 
-type Login = Extract<SaslStep, { kind: "done" }> & { readonly credentials: Credentials };
+export interface Login {
+  readonly user: string;
+  readonly credentials: Credentials;
+  readonly isValid: IsValid;
+}
 
 const CACHED_MAX = 1_000;
 /** A cached token is verified again after this long, in case its signing key was withdrawn. */
@@ -34,7 +37,7 @@ const PENDING_MAX = 256;
  * Logins: authenticates HTTP requests as a listener authenticates its clients, by running its SASL exchanges. Basic
  * credentials go to PLAIN and SCRAM, and a bearer token to OAUTHBEARER.
  *
- * Invariant: a cached login ends when the listener's settings or the stored credentials change.
+ * Invariant: a login ends when its credential is changed, is deleted or expires.
  *
  * Owner: the registry's port, or that for streams. Errors: `principalOf` rejects with RegistryError.
  */
@@ -42,7 +45,6 @@ export class Logins {
   readonly #parts: LoginParts;
   /** By the Authorization header. Concurrent requests share one verification. */
   readonly #cached = new Map<string, { readonly login: Promise<Login | null>; readonly atMs: number }>();
-  #cachedUnder: readonly [SaslRules | null, object | null] = [null, null];
   readonly #pendingAddresses: string[] = [];
   #lastDerivation: Promise<unknown> = Promise.resolve();
 
@@ -51,7 +53,7 @@ export class Logins {
   }
 
   async principalOf({ clientSubject, headers, remoteAddress: peer }: HttpRequest): Promise<Principal> {
-    const { clock, gate, logger } = this.#parts;
+    const { gate, logger } = this.#parts;
     const { sasl } = gate;
     if (sasl === null) {
       if (clientSubject === null) return ANONYMOUS;
@@ -62,24 +64,29 @@ export class Logins {
     const header = headers.get("authorization");
     if (header === undefined) throw unauthenticated(`Log in as a user of the broker's listener ${gate.listener}`);
     const login = await this.#loginOf(header, sasl, peer);
-    if (login !== null && clock.wallMs() < (login.expiresAtMs ?? Infinity)) return { type: USER, name: login.user };
+    if (login !== null) return { type: USER, name: login.user };
     logger.warn("a login to the schema registry failed", { peer });
     throw unauthenticated("Invalid user name, password or token");
   }
 
   /** For a port that passes a password on to the brokers. Null unless the header has a valid one. */
-  async loginOf(header: string, peer: string): Promise<Pick<Login, "user" | "credentials"> | null> {
+  async loginOf(header: string, peer: string): Promise<Login | null> {
     const { sasl } = this.#parts.gate;
     return sasl === null || !/^basic /i.test(header) ? null : this.#loginOf(header, sasl, peer);
   }
 
-  #loginOf(header: string, sasl: SaslRules, peer: string): Promise<Login | null> {
-    const { preserved } = this.#parts.image().parts;
+  async #loginOf(header: string, sasl: SaslRules, peer: string): Promise<Login | null> {
+    const verified = this.#cachedLogin(header, sasl, peer);
+    const login = await verified;
+    if (login === null || login.isValid()) return login;
+    // The same password may have been stored again, or be that of another mechanism.
+    if (this.#cached.get(header)?.login === verified) this.#cached.delete(header);
+    return this.#cachedLogin(header, sasl, peer);
+  }
+
+  #cachedLogin(header: string, sasl: SaslRules, peer: string): Promise<Login | null> {
     const nowMs = this.#parts.clock.monotonicMs();
-    if (sasl !== this.#cachedUnder[0] || preserved !== this.#cachedUnder[1] || this.#cached.size >= CACHED_MAX) {
-      this.#cached.clear();
-      this.#cachedUnder = [sasl, preserved];
-    }
+    if (this.#cached.size >= CACHED_MAX) this.#cached.clear();
     const cached = this.#cached.get(header);
     if (cached !== undefined && nowMs - cached.atMs < CACHED_MS_MAX) return cached.login;
     const pending = this.#pendingAddresses;
@@ -99,7 +106,7 @@ export class Logins {
     for (const mechanism of mechanisms.values()) {
       const credentials = credentialsIn(header, mechanism.name);
       const login = credentials && (await this.#exchange(mechanism, credentials));
-      if (login !== null) return login;
+      if (login?.isValid() === true) return login;
     }
     await sleep(this.#parts.clock, failureDelayMs);
     this.#cached.delete(header);
@@ -108,12 +115,17 @@ export class Logins {
 
   /** Plays the client's part against the listener's mechanism. Resolves to null if that refuses. */
   async #exchange(mechanism: Mechanism, credentials: Credentials): Promise<Login | null> {
+    const { clock, gate } = this.#parts;
+    const isUnchanged = watchCredential(gate, mechanism.name, "user" in credentials ? credentials.user : "");
     const exchange = mechanism.begin();
     let login: Login | null = null;
     const send = async (token: Uint8Array): Promise<Uint8Array> => {
       const step = await exchange.take(token);
       if (step.kind === "failed") throw new KafkaError(ErrorCode.SASL_AUTHENTICATION_FAILED, step.reason);
-      if (step.kind === "done") login = { ...step, credentials };
+      if (step.kind === "done") {
+        const { expiresAtMs = Infinity, user } = step;
+        login = { user, credentials, isValid: () => clock.wallMs() < expiresAtMs && isUnchanged() };
+      }
       return step.token;
     };
     try {

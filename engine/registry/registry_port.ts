@@ -73,10 +73,10 @@ export function openRegistryPort(
   registry: RegistryService,
   options: RegistryPortOptions,
 ): RegistryPort {
-  const { clock, logger, store } = broker;
+  const { clock, logger } = broker;
   const host = options.host ?? defaultRegistryHost(listeners, options.listener)!;
   const gate = broker.gates.get(registryListenerOf(listeners, options.listener));
-  const logins = gate && new (loadLogins().Logins)({ gate, clock, logger, image: () => store.image });
+  const logins = gate && new (loadLogins().Logins)({ gate, clock, logger });
   const names = [host, ...(options.names ?? []), ...Array.from(listeners.advertised.values(), (each) => each.host)];
   let waitingBytes = 0;
   const respond = async (request: HttpRequest): Promise<HttpResponse> => {

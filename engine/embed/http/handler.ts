@@ -12,7 +12,7 @@ import type { Reply } from "./reply.ts";
 import { nameOf } from "./request_parts.ts";
 import { METHODS } from "./site_policy.ts";
 import type { SitePolicy } from "./site_policy.ts";
-import { Streams } from "./streams.ts";
+import type { Streams } from "./streams.ts";
 import { tokenIn } from "./tokens.ts";
 import { append, create, remove } from "./writes.ts";
 
@@ -26,10 +26,16 @@ export interface HandlerSettings {
   readonly requestTimeout: number;
 }
 
+export interface Admission {
+  /** The streams as this client sees them. */
+  readonly streams: Streams;
+  /** False once the client's login or token has ended. A follower is checked before it gets more. */
+  readonly isValid: () => boolean;
+}
+
 /** Decides who may do what. Its methods throw HttpRefusal. */
 export interface Gatekeeper {
-  /** Returns the streams as this client sees them, or the response. */
-  admit(request: Request, access: StreamAccess, token: string | null): Soon<Streams | Response>;
+  admit(request: Request, access: StreamAccess, token: string | null): Soon<Admission | Response>;
   /** Serves `POST /tokens`. */
   issueToken?(request: Request, body: Uint8Array): Promise<Reply>;
 }
@@ -121,14 +127,15 @@ export class Handler {
     if (name.key === null && action !== "read") {
       throw new HttpRefusal(405, `a partition can only be read: write to ${base}TOPIC/KEY`, { allow: "GET, HEAD" });
     }
-    const serve = (streams: Streams | Response): Soon<Reply | Response> => {
-      if (!(streams instanceof Streams)) return streams;
+    const serve = (admission: Admission | Response): Soon<Reply | Response> => {
+      if (!("streams" in admission)) return admission;
+      const { isValid, streams } = admission;
       if (method === "HEAD") return deadlines.run(() => describe(streams, name));
       if (method === "DELETE") return deadlines.run((deadline) => remove(streams, name, deadline));
       if (method === "GET") {
         const [readers, longPollMs] = [this.#readers, this.#settings.longPollTimeout];
         return deadlines.run((deadline) =>
-          read(streams, name, { request, query, readers, longPollMs, deadlines, deadline }),
+          read(streams, name, { request, query, readers, longPollMs, deadlines, deadline, isValid }),
         );
       }
       if ((request.headers.get("content-encoding") ?? "identity") !== "identity") {

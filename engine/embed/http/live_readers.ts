@@ -58,7 +58,7 @@ export class LiveReaders {
   }
 
   /** The next page is read only when the runtime asks for more, so a slow reader holds one page at most. */
-  events(streams: Streams, first: Page, cursor: number): ReadableStream<Uint8Array> {
+  events(streams: Streams, first: Page, cursor: number, isValid: () => boolean): ReadableStream<Uint8Array> {
     const pages = this.#pagesOf(streams);
     let controller: ReadableStreamDefaultController<Uint8Array>;
     let [last, isEnded] = [first, false];
@@ -77,7 +77,7 @@ export class LiveReaders {
       release();
     };
     const onPage = (page: Page): void => {
-      if (isEnded) return;
+      if (isEnded || !isValid()) return end();
       const events = page.events(Math.max(cursor, currentCursor(this.#machine)));
       const held = this.unsent.hold(events);
       [last, stopWaiting, onSent] = [page.place, null, held ?? ignore];
@@ -86,7 +86,10 @@ export class LiveReaders {
     };
     // The client reconnects, and gets the status that tells why.
     const listener = { onPage, onFailure: (error: unknown) => (this.#onFailure(error), end()) };
-    const heartbeat = (): void => void (stopWaiting !== null && controller.enqueue(HEARTBEAT));
+    const heartbeat = (): void => {
+      if (!isValid()) end();
+      else if (stopWaiting !== null) controller.enqueue(HEARTBEAT);
+    };
     const leave = this.#enter({ heartbeat, end }, EVENTS_MS_MAX - this.#machine.random.below(EVENTS_JITTER_MS));
     this.#eventStreamCount++;
     return new ReadableStream<Uint8Array>(

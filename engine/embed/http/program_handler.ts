@@ -6,7 +6,7 @@ import { requireCount } from "../database/arguments.ts";
 import { sessionOf } from "../database/database_handle.ts";
 import type { StreamHandler, StreamHandlerOptions } from "./api.ts";
 import { DEFAULT_LIMITS, Handler, ProgramError } from "./handler.ts";
-import type { Gatekeeper, HandlerSettings } from "./handler.ts";
+import type { Admission, Gatekeeper, HandlerSettings } from "./handler.ts";
 import { HttpRefusal } from "./reply.ts";
 import { SitePolicy } from "./site_policy.ts";
 import { Streams } from "./streams.ts";
@@ -24,15 +24,16 @@ export function programHandler(database: object, options: StreamHandlerOptions):
   const { authorize, tokenSecret } = options;
   const secret = tokenSecret === undefined ? null : utf8Of(tokenSecret);
   const streams = new Streams(session);
-  const decide = (verdict: unknown): Streams | Response => {
-    if (verdict === true) return streams;
+  const authorized: Admission = { streams, isValid: () => true };
+  const decide = (verdict: unknown): Admission | Response => {
+    if (verdict === true) return authorized;
     if (verdict instanceof Response) return verdict;
     throw new HttpRefusal(403, "you may not do this with this stream: log in, or ask for access");
   };
   const admit: Gatekeeper["admit"] = (request, access, token) => {
     if (secret !== null && token !== null) {
-      verifyToken(token, access, machine.clock.wallMs(), () => secret);
-      return streams;
+      const { expiresAtMs } = verifyToken(token, access, machine.clock.wallMs(), () => secret);
+      return { streams, isValid: () => machine.clock.wallMs() < expiresAtMs };
     }
     if (authorize === undefined) throw new HttpRefusal(401, "give a token, as ?token= or as a bearer token");
     let verdict: unknown;

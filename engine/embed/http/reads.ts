@@ -16,6 +16,7 @@ export interface Read {
   readonly longPollMs: number;
   readonly deadlines: Deadlines;
   readonly deadline: Deadline;
+  readonly isValid: () => boolean;
 }
 
 /** The last one keeps nginx from holding events back. */
@@ -36,7 +37,7 @@ export async function describe(streams: Streams, name: StreamName): Promise<Repl
 }
 
 export async function read(streams: Streams, name: StreamName, call: Read): Promise<Reply> {
-  const { deadline, query, readers, request } = call;
+  const { deadline, isValid, query, readers, request } = call;
   const [live, offsets] = [query?.get("live") ?? null, query?.getAll("offset") ?? []];
   if (live !== null && live !== "sse" && live !== "long-poll")
     throw new HttpRefusal(400, "live: give sse or long-poll");
@@ -60,10 +61,15 @@ export async function read(streams: Streams, name: StreamName, call: Read): Prom
   const cursor = (): number => nextCursor(streams.session.backend.machine, query!.get("cursor"));
   if (live === "sse") {
     const encoding = !isTextType(stream.mediaType) && { "stream-sse-data-encoding": "base64" };
-    return { status: 200, headers: { ...OF_EVENTS, ...encoding }, body: readers.events(streams, page, cursor()) };
+    return {
+      status: 200,
+      headers: { ...OF_EVENTS, ...encoding },
+      body: readers.events(streams, page, cursor(), isValid),
+    };
   }
   if (live !== null && page.content === null && !page.isClosed) {
     page = await readers.poll(streams, page, call.longPollMs);
+    if (!isValid()) throw new HttpRefusal(401, "the login or the token has ended: log in again, or get a new token");
   }
   const headers: ReplyHeaders = { "stream-next-offset": page.nextOffset };
   if (page.isUpToDate) headers["stream-up-to-date"] = "true";

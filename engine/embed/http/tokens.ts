@@ -11,6 +11,8 @@ export interface Claims extends Pick<StreamTokenOptions, "topic" | "key" | "pref
   readonly expiresAtMs: number;
   /** Names the secret, if the server has several. */
   readonly signer?: string;
+  /** The credential of the login that asked a broker for the token. `seal` changes with it, and does not reveal it. */
+  readonly login?: { readonly mechanism: string; readonly seal: string };
 }
 
 export const TOKEN_MS_MAX = 12 * 3_600_000;

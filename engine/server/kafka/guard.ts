@@ -46,6 +46,8 @@ export interface Mechanism {
   /** The maximum session lifetime. 0 means unlimited. */
   readonly sessionMsMax: number;
   begin(): SaslExchange;
+  /** Secret bytes that change with the user's credential, and are the same on every node. Null if there is none. */
+  stampOf(user: string): Uint8Array | null;
 }
 
 export interface SaslRules {

@@ -106,14 +106,18 @@ export class ListenerGate implements Gate {
       const rules = JSON.stringify(tokens);
       if (rules !== this.#signers?.rules) this.#signers = { rules, signers: signersOf(tokens, options) };
       const { signers } = this.#signers;
-      return { name, sessionMsMax, begin: () => new OauthExchange(signers, tokens, options.clock) };
+      // The provider holds the credentials, so only the rules that accept its tokens can change here.
+      const stamp = Buffer.from(rules);
+      const begin = () => new OauthExchange(signers, tokens, options.clock);
+      return { name, sessionMsMax, begin, stampOf: () => stamp };
     }
     if (name === "PLAIN") {
       const users = new PlainUsers(plainUsers(jaas!));
-      return { name, sessionMsMax, begin: () => users.begin() };
+      return { name, sessionMsMax, begin: () => users.begin(), stampOf: (user) => users.stampOf(user) };
     }
     const credentialOf = scramCredentials(name, options);
-    return { name, sessionMsMax, begin: () => new ScramExchange(name, credentialOf) };
+    const stampOf = (user: string) => credentialOf(user, false)?.storedKey ?? null;
+    return { name, sessionMsMax, begin: () => new ScramExchange(name, credentialOf), stampOf };
   }
 }
 

@@ -44,10 +44,19 @@ function fingerprint(password: string): Uint8Array {
 /** PLAIN (RFC 4616) sends the password in clear text, so a listener without TLS exposes it. */
 export class PlainUsers {
   readonly #fingerprints: ReadonlyMap<string, Uint8Array>;
+  readonly #stamps: ReadonlyMap<string, Uint8Array>;
   readonly #dummyCredential = fingerprint("");
 
   constructor(users: ReadonlyMap<string, string>) {
     this.#fingerprints = new Map(Array.from(users, ([user, password]) => [user, fingerprint(password)]));
+    this.#stamps = new Map(
+      Array.from(users, ([user, password]) => [user, hmac("sha256", Buffer.from(user), password)]),
+    );
+  }
+
+  /** Unlike a fingerprint, it is the same in every process. */
+  stampOf(user: string): Uint8Array | null {
+    return this.#stamps.get(user) ?? null;
   }
 
   begin() {

@@ -4,6 +4,7 @@ import { DESCRIBE_CLUSTER } from "../../server/security/needs.ts";
 import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
 import type { Cancel } from "../../io/clock.ts";
 import { CompressionError } from "../../core/model/compression.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError, UsageError, describeError } from "../../core/model/errors.ts";
 import { ANONYMOUS, USER } from "../../core/model/principal.ts";
 import { RecordsError } from "../../core/model/records.ts";
@@ -143,12 +144,11 @@ export class Page {
     const peer = request.remoteAddress;
     const registry = this.#registries.forRequest(principalOf(session), peer);
     const context = { broker, clock, cluster, image: store.image, link, peer, pulse: this.#pulse, registry, rights };
-    const result = await route.serve(context, params);
-    if (route.kind === "change") {
-      const about = Object.fromEntries(Object.entries(params).filter(([key]) => LOGGED_FIELDS.includes(key)));
-      // The logger rate-limits by message text. Including the name keeps one kind of change from hiding another.
-      logger.info(`a change was made in the web UI (${name})`, { ...about, user, peer });
-    }
+    if (route.kind !== "change") return route.serve(context, params);
+    const result = await Promise.try(() => route.serve(context, params)).catch(asUnknownOutcome);
+    const about = Object.fromEntries(Object.entries(params).filter(([key]) => LOGGED_FIELDS.includes(key)));
+    // The logger rate-limits by message text. Including the name keeps one kind of change from hiding another.
+    logger.info(`a change was made in the web UI (${name})`, { ...about, user, peer });
     return result;
   }
 
@@ -169,10 +169,10 @@ export class Page {
   #session(session: UserSession | null, request: HttpRequest): Session {
     const {
       broker: { store },
-      entrance: { entry, mechanisms },
+      entrance: { entry, isOpen, mechanisms },
       version,
     } = this.#options;
-    if (session === null) return { entry, mechanisms, user: null, mayChange: false, node: null };
+    if (session === null) return { entry, isOpen, mechanisms, user: null, mayChange: false, node: null };
     const seesCluster = may({ rights: this.#permissionsOf(session, request) }, DESCRIBE_CLUSTER);
     const node = {
       id: store.nodeId,
@@ -181,7 +181,7 @@ export class Page {
       seesCluster,
       hasRegistry: this.#registries.exists,
     };
-    return { entry, mechanisms, user: session.user, mayChange: session.mayChange, node };
+    return { entry, isOpen, mechanisms, user: session.user, mayChange: session.mayChange, node };
   }
 
   #refusalOf(error: unknown): Pick<Refusal, "message" | "status"> {
@@ -195,6 +195,13 @@ export class Page {
     this.#options.broker.logger.error(`the web UI failed: ${describeError(error)}`);
     return { status: "500 Internal Server Error", message: "the web UI failed: the broker's log says why" };
   }
+}
+
+/** A broker that has not responded in time may still have carried out the change. */
+function asUnknownOutcome(error: unknown): never {
+  const isLate = error instanceof KafkaError && error.errorCode === ErrorCode.REQUEST_TIMED_OUT;
+  if (!isLate && !(error instanceof ConnectionLost)) throw error;
+  throw new Refusal("away", `the change may have been made, so check before you repeat it: ${error.message}`);
 }
 
 function principalOf({ user }: UserSession): Principal {

@@ -1,5 +1,7 @@
 import { isSameSecret } from "../../core/base/constant_time.ts";
 import type { Broker } from "../../server/kafka/broker.ts";
+import { watchCredential } from "../../server/kafka/credential_watch.ts";
+import type { IsValid } from "../../server/kafka/credential_watch.ts";
 import { secretBytes } from "../../io/crypto/hmac.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
@@ -24,6 +26,10 @@ export interface UserSession {
   seenAt: number;
 }
 
+interface LoginSession extends UserSession {
+  readonly isValid: IsValid;
+}
+
 /** The web UI's sessions, keyed by bearer token. A login session keeps its password in memory. */
 export class UserSessions {
   readonly #broker: Broker;
@@ -31,7 +37,7 @@ export class UserSessions {
   readonly #token: Uint8Array;
   readonly #reader: UserSession;
   readonly #holder: UserSession;
-  readonly #logins = new Map<string, UserSession>();
+  readonly #logins = new Map<string, LoginSession>();
 
   constructor(broker: Broker, entrance: Entrance, token: string) {
     this.#broker = broker;
@@ -44,9 +50,11 @@ export class UserSessions {
   /** Returns null if the client must authenticate first. */
   find(token: string): UserSession | null {
     const { entry, isOpen } = this.#entrance;
+    const nowMs = this.#broker.clock.monotonicMs();
+    this.#endIfOver(token, nowMs);
     const holdsToken = entry === "token" && isSameSecret(Buffer.from(token), this.#token);
     const session = holdsToken ? this.#holder : isOpen ? this.#reader : (this.#logins.get(token) ?? null);
-    if (session !== null) session.seenAt = this.#broker.clock.monotonicMs();
+    if (session !== null) session.seenAt = nowMs;
     return session;
   }
 
@@ -61,13 +69,13 @@ export class UserSessions {
     }
     // PLAIN separates fields with NUL, so the broker could otherwise authenticate a different user name.
     if (`${user}${password}`.includes("\0")) throw new Refusal("bad", "user name and password must not contain NUL");
-    const link = await this.#linkOf(user, password, mechanisms);
+    const session = await this.#verify(user, password, mechanisms);
     if (this.#logins.size >= LOGINS_MAX) {
       const all = [...this.#logins];
       this.logOut((all.find(([, other]) => other.user === user) ?? all[0]!)[0]);
     }
     const token = Buffer.from(secretBytes(TOKEN_BYTES)).toString("hex");
-    this.#logins.set(token, this.#newSession(user, true, link));
+    this.#logins.set(token, session);
     return token;
   }
 
@@ -76,26 +84,32 @@ export class UserSessions {
     this.#logins.delete(token);
   }
 
-  /** Closes idle connections and ends sessions that have expired by `nowMs`. */
+  /** Closes idle connections and ends the sessions that are over by `nowMs`. */
   sweep(nowMs: number): void {
     for (const { link, seenAt } of [this.#reader, this.#holder, ...this.#logins.values()]) {
       if (nowMs - seenAt > LINK_IDLE_MS) link.close();
     }
-    for (const [token, { cameAt, seenAt }] of this.#logins) {
-      if (nowMs - seenAt > LOGIN_IDLE_MS || nowMs - cameAt > LOGIN_MS_MAX) this.logOut(token);
-    }
+    for (const token of this.#logins.keys()) this.#endIfOver(token, nowMs);
+  }
+
+  #endIfOver(token: string, nowMs: number): void {
+    const session = this.#logins.get(token);
+    if (session === undefined) return;
+    const hasExpired = nowMs - session.seenAt > LOGIN_IDLE_MS || nowMs - session.cameAt > LOGIN_MS_MAX;
+    if (hasExpired || !session.isValid()) this.logOut(token);
   }
 
   /** Tries each mechanism, because each has its own credentials and users seldom know which one holds theirs. */
-  async #linkOf(user: string, password: string, mechanisms: readonly MechanismName[]): Promise<Link> {
+  async #verify(user: string, password: string, mechanisms: readonly MechanismName[]): Promise<LoginSession> {
     const [mechanism, ...others] = mechanisms;
+    const isValid = watchCredential(this.#broker.gates.get(this.#entrance.listener)!, mechanism, user);
     const link = new Link(this.#broker, this.#entrance, { mechanism, password, user });
     try {
       await link.cluster();
-      return link;
+      return { ...this.#newSession(user, true, link), isValid };
     } catch (error) {
       if (others.length === 0 || !isWrongPassword(error)) throw error;
-      return this.#linkOf(user, password, others);
+      return this.#verify(user, password, others);
     }
   }
 

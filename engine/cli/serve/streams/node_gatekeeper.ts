@@ -1,19 +1,23 @@
 import type { Credentials } from "../../../cluster/client/sasl_login.ts";
 import { storedToken } from "../../../cluster/metadata/preserved.ts";
 import { UsageError } from "../../../core/model/errors.ts";
-import { ANONYMOUS, USER } from "../../../core/model/principal.ts";
+import { ANONYMOUS, USER, parsePrincipal } from "../../../core/model/principal.ts";
 import type { Principal } from "../../../core/model/principal.ts";
 import type { StreamAccess, StreamAction, StreamTokenOptions } from "../../../embed/http/api.ts";
-import type { Gatekeeper } from "../../../embed/http/handler.ts";
+import type { Admission, Gatekeeper } from "../../../embed/http/handler.ts";
 import { HttpRefusal } from "../../../embed/http/reply.ts";
 import type { Reply } from "../../../embed/http/reply.ts";
 import type { Streams } from "../../../embed/http/streams.ts";
 import { claimsOf, signToken, verifyToken } from "../../../embed/http/tokens.ts";
 import type { Claims } from "../../../embed/http/tokens.ts";
+import { hmac } from "../../../io/crypto/hmac.ts";
 import type { Soon } from "../../../io/disk.ts";
 import { Logins } from "../../../registry/logins.ts";
 import { RegistryCode, RegistryError } from "../../../registry/state/errors.ts";
 import type { Broker } from "../../../server/kafka/broker.ts";
+import { credentialStamp, watchCredential } from "../../../server/kafka/credential_watch.ts";
+import type { IsValid } from "../../../server/kafka/credential_watch.ts";
+import type { Gate } from "../../../server/kafka/guard.ts";
 import { isFromBrowser } from "../../../server/net/http.ts";
 import type { Need } from "../../../server/security/authorizer.ts";
 import { DELETE_TOPIC, READ_TOPIC, WRITE_TOPIC } from "../../../server/security/needs.ts";
@@ -24,9 +28,10 @@ import { UserStreams } from "./user_streams.ts";
 interface Caller {
   readonly principal: Principal;
   readonly login: Credentials | null;
+  readonly isValid: IsValid;
 }
 
-const NOBODY: Caller = { principal: ANONYMOUS, login: null };
+const NOBODY: Caller = { principal: ANONYMOUS, login: null, isValid: () => true };
 /** Every write has a condition, which reads. */
 const NEEDS: Readonly<Record<StreamAction, readonly Need[]>> = {
   read: [READ_TOPIC],
@@ -39,6 +44,7 @@ const NEEDS: Readonly<Record<StreamAction, readonly Need[]>> = {
 export class NodeGatekeeper implements Gatekeeper {
   readonly #broker: Broker;
   readonly #addressOf: (request: Request) => string | undefined;
+  readonly #gate: Gate | undefined;
   readonly #users: UserStreams;
   readonly #signers: TokenSigners;
   /** Null if no listener asks for a login. */
@@ -50,18 +56,20 @@ export class NodeGatekeeper implements Gatekeeper {
     const gate = broker.gates.get(entrance.listener);
     this.#broker = broker;
     this.#addressOf = addressOf;
+    this.#gate = gate;
     this.#users = new UserStreams(broker, entrance);
     this.#signers = new TokenSigners(broker, gate);
-    this.#logins =
-      entrance.entry === "password" ? new Logins({ gate: gate!, clock, logger, image: () => store.image }) : null;
+    this.#logins = entrance.entry === "password" ? new Logins({ gate: gate!, clock, logger }) : null;
   }
 
-  admit(request: Request, access: StreamAccess, token: string | null): Soon<Streams> {
-    const streamsOf = (caller: Caller): Soon<Streams> => {
+  admit(request: Request, access: StreamAccess, token: string | null): Soon<Admission> {
+    const admissionOf = (caller: Caller): Soon<Admission> => {
       const setsExpiry =
         access.action === "create" && ["stream-ttl", "stream-expires-at"].some((name) => request.headers.has(name));
       this.#authorize(request, caller, access.topic, setsExpiry ? "delete" : access.action);
-      return this.#users.of(caller.login);
+      const admit = (streams: Streams): Admission => ({ streams, isValid: caller.isValid });
+      const opened = this.#users.of(caller.login);
+      return opened instanceof Promise ? opened.then(admit) : admit(opened);
     };
     if (this.#logins === null && this.#broker.gates.size > 0 && this.#broker.gates.values().some(({ asks }) => asks)) {
       throw new HttpRefusal(
@@ -69,8 +77,8 @@ export class NodeGatekeeper implements Gatekeeper {
         "the broker has begun to ask for client certificates, which this port cannot: use Kafka's protocol",
       );
     }
-    if (token !== null) return streamsOf(this.#ownerOf(token, access));
-    return this.#logins === null ? streamsOf(NOBODY) : this.#logIn(request, this.#logins).then(streamsOf);
+    if (token !== null) return admissionOf(this.#ownerOf(token, access));
+    return this.#logins === null ? admissionOf(NOBODY) : this.#logIn(request, this.#logins).then(admissionOf);
   }
 
   async issueToken(request: Request, body: Uint8Array): Promise<Reply> {
@@ -86,7 +94,10 @@ export class NodeGatekeeper implements Gatekeeper {
       caller.login === null
         ? { id: "", secret: this.#openSecret }
         : await this.#signers.of(caller.principal, claims.expiresAtMs, await this.#users.of(caller.login));
-    const token = signToken({ ...claims, signer: id }, secret);
+    // The token must not be tied to a password that was set while its signer was being created.
+    if (!caller.isValid()) throw new HttpRefusal(401, "the password has changed: log in with the new one");
+    const login = caller.login && this.#sealed(caller.login.mechanism, caller.principal.name, secret);
+    const token = signToken({ ...claims, signer: id, ...(login && { login }) }, secret);
     const text = JSON.stringify({ token, expiresAt: new Date(claims.expiresAtMs).toISOString() });
     return { status: 200, headers: { "content-type": "application/json" }, body: text };
   }
@@ -107,20 +118,31 @@ export class NodeGatekeeper implements Gatekeeper {
   #ownerOf(token: string, access: StreamAccess): Caller {
     const { clock, store } = this.#broker;
     const secretOf = (id: string) => (this.#logins === null ? this.#openSecret : this.#signers.secretOf(id));
-    const { signer } = verifyToken(token, access, clock.wallMs(), secretOf);
-    if (this.#logins === null) return NOBODY;
-    const { owner } = storedToken(store.image, signer!)!;
-    const colon = owner.indexOf(":");
-    return {
-      principal: { type: owner.slice(0, colon), name: owner.slice(colon + 1) },
-      login: this.#signers.loginOf(signer!),
-    };
+    const { expiresAtMs, login, signer = "" } = verifyToken(token, access, clock.wallMs(), secretOf);
+    const isInTime = (): boolean => clock.wallMs() < expiresAtMs;
+    if (this.#logins === null) return { ...NOBODY, isValid: isInTime };
+    const principal = parsePrincipal(storedToken(store.image, signer)!.owner);
+    if (login === undefined || login.seal !== this.#sealed(login.mechanism, principal.name, secretOf(signer)!)?.seal) {
+      throw new HttpRefusal(401, "the token has ended with its user's password: get a new one");
+    }
+    const isUnchanged = watchCredential(this.#gate!, login.mechanism, principal.name);
+    const isValid = (): boolean => isInTime() && isUnchanged() && this.#signers.isValid(signer);
+    return { principal, login: this.#signers.loginOf(signer), isValid };
+  }
+
+  /** A token can be read by its holder, so it has the credential's stamp only under the signer's secret. */
+  #sealed(mechanism: string, user: string, secret: Uint8Array): Claims["login"] {
+    const stamp = credentialStamp(this.#gate!, mechanism, user);
+    if (stamp === null) return undefined;
+    return { mechanism, seal: Buffer.from(hmac("sha256", secret, stamp)).toString("base64url") };
   }
 
   async #logIn(request: Request, logins: Logins): Promise<Caller> {
     const [header, peer] = [request.headers.get("authorization"), this.#peerOf(request)];
     const login = header === null ? null : await logins.loginOf(header, peer).catch(asBusy);
-    if (login !== null) return { principal: { type: USER, name: login.user }, login: login.credentials };
+    if (login !== null) {
+      return { principal: { type: USER, name: login.user }, login: login.credentials, isValid: login.isValid };
+    }
     if (header !== null) this.#broker.logger.warn("a login to the port for streams failed", { peer });
     // A browser would ask for a password, and then send it with every request.
     const challenge = isFromBrowser(request) ? {} : { "www-authenticate": 'Basic realm="Millrace", charset="UTF-8"' };

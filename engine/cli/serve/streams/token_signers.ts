@@ -68,6 +68,11 @@ export class TokenSigners {
     return isSigner(token, clock.wallMs()) ? tokenHmac(token, settings) : null;
   }
 
+  isValid(id: string): boolean {
+    const token = storedToken(this.#broker.store.image, id);
+    return token !== null && isSigner(token, this.#broker.clock.wallMs());
+  }
+
   loginOf(id: string): Credentials {
     const password = Buffer.from(this.secretOf(id) ?? []).toString("base64");
     return { mechanism: this.#mechanism!, user: id, password, isToken: true };

@@ -16,6 +16,8 @@ export interface AccessApi {
 export interface Session {
   /** How users authenticate. "none" means that the broker requires a method that the web UI cannot relay. */
   readonly entry: "token" | "password" | "none";
+  /** Viewing needs no token or password. */
+  readonly isOpen: boolean;
   readonly mechanisms: readonly string[];
   readonly user: string | null;
   readonly mayChange: boolean;

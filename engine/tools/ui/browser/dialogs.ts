@@ -1,7 +1,7 @@
 import { h, show } from "./dom.ts";
 import type { Child } from "./dom.ts";
 import { button, failure, field } from "./parts.ts";
-import { keepToken, knownSession, renewSession } from "./server.ts";
+import { NoResponse, events, keepToken, knownSession, renewSession } from "./server.ts";
 
 const TOAST_MS = 4_000;
 
@@ -50,23 +50,37 @@ export function tokenField(): { readonly content: Child; readonly check: () => P
   return { content: [field("Token", input), h("p.faint", {}, hint)], check };
 }
 
-/** Also prompts for the token if the session is read-only. `make` resolves with the toast message. */
+/** Also prompts for the token whenever the session is read-only. `make` resolves with the toast message. */
 export function changeDialog(
   title: string,
   content: Child,
   action: HTMLButtonElement,
   make: () => Promise<string>,
 ): void {
-  const token = knownSession()?.mayChange === true ? null : tokenField();
+  const token = tokenField();
+  const prompt = h("div.stack");
+  const arrange = (): void => {
+    const session = knownSession();
+    if (session?.isOpen !== true || session.mayChange) show(prompt);
+    else if (!prompt.hasChildNodes()) show(prompt, token.content);
+  };
+  arrange();
   const dialog = openDialog(
     title,
     "",
-    form([content, token?.content ?? null], action, async () => {
-      await token?.check();
-      toast(await make());
+    form([content, prompt], action, async () => {
+      if (prompt.hasChildNodes()) await token.check();
+      toast(await make().catch(asUnknownOutcome));
       dialog.close();
     }),
   );
+  const follow = (): void => (dialog.isConnected ? arrange() : events.removeEventListener("session", follow));
+  events.addEventListener("session", follow);
+}
+
+function asUnknownOutcome(error: unknown): never {
+  if (!(error instanceof NoResponse)) throw error;
+  throw new Error(`${error.message} The change may have been made: check before you repeat it.`);
 }
 
 export function deleteDialog(name: string, loss: string, remove: () => Promise<void>): void {

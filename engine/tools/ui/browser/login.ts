@@ -1,15 +1,26 @@
 import type { Session } from "./access_api.ts";
-import { form, tokenField } from "./dialogs.ts";
+import { form, openDialog, tokenField } from "./dialogs.ts";
 import { h } from "./dom.ts";
 import type { Child } from "./dom.ts";
 import { field, notice, select } from "./parts.ts";
 import { call, keepToken, renewSession } from "./server.ts";
 
 export function loginView(session: Session): Child {
-  return h("div.card.login.stack", {}, h("h1", {}, "Sign in"), loginForm(session));
+  return h("div.card.login.stack", {}, h("h1", {}, "Sign in"), loginForm(session, ""));
 }
 
-function loginForm({ entry, mechanisms }: Session): Child {
+/** Covers the view and its dialogs instead of replacing them, so nothing that was typed is lost. */
+export function loginDialog(session: Session, lastUser: string): HTMLDialogElement {
+  const why = notice(
+    "warn",
+    "Your session has ended, so this view is not updated. Sign in to continue where you were.",
+  );
+  const dialog = openDialog("Sign in again", "", why, loginForm(session, lastUser));
+  dialog.querySelector<HTMLElement>("[type=password]")?.focus();
+  return dialog;
+}
+
+function loginForm({ entry, mechanisms }: Session, lastUser: string): Child {
   if (entry === "none") {
     return notice(
       "warn",
@@ -22,7 +33,7 @@ function loginForm({ entry, mechanisms }: Session): Child {
     const { check, content } = tokenField();
     return form(content, action, check);
   }
-  const user = h("input", { required: true, autocomplete: "username", autocapitalize: "none" });
+  const user = h("input", { required: true, value: lastUser, autocomplete: "username", autocapitalize: "none" });
   const password = h("input", { type: "password", required: true, autocomplete: "current-password" });
   const mechanism = select([["", "Automatic"], ...mechanisms.map((name) => [name, name] as const)]);
   return form(

@@ -7,11 +7,12 @@ import { h, show, svg } from "./dom.ts";
 import type { Child } from "./dom.ts";
 import { groupView } from "./group.ts";
 import { groupList } from "./groups.ts";
-import { loginView } from "./login.ts";
+import { loginDialog, loginView } from "./login.ts";
 import { overviewView } from "./overview.ts";
-import { button, failure, heading, table } from "./parts.ts";
+import { button, failure, heading, loading, table } from "./parts.ts";
 import { linkTo, path } from "./place.ts";
-import { call, events, keepToken, knownSession, renewSession } from "./server.ts";
+import { events, followOtherTabs, hasSessionEnded, keepToken, knownSession } from "./server.ts";
+import { renewSession, rest, signOut } from "./server.ts";
 import type { View } from "./server.ts";
 import { settingsView } from "./settings.ts";
 import { subjectView, subjectsView } from "./subjects.ts";
@@ -59,11 +60,14 @@ const KEYS = [
   ["Esc", "Close"],
 ];
 const THEME_KEY = "millrace.theme";
+const RETRY_MS = 1_000;
 
 const [side, main] = [h("aside"), h("main.stack", { tabIndex: -1 })];
 let leaving = new AbortController();
-/** The login state that the current view was rendered with, or null if there is no view yet. */
-let isSignedIn: boolean | null = null;
+/** The session that the current view was rendered for, or null if there is no view yet. */
+let drawnFor: Session | null = null;
+let relogin: HTMLDialogElement | null = null;
+let isConnecting = false;
 
 function sectionsOf({ node }: Session): Section[] {
   if (node === null) return [];
@@ -81,11 +85,6 @@ function drawSide(session: Session): void {
   const { mayChange, node, user } = session;
   const unlock = () =>
     changeDialog("Allow changes", null, h("button.primary", {}, "Unlock"), async () => "Changes are allowed.");
-  const signOut = async () => {
-    await call("logout", {});
-    keepToken("");
-    await renewSession();
-  };
   const links = sectionsOf(session).map(({ icon, label, name }) =>
     h(
       "a",
@@ -110,16 +109,21 @@ function drawSide(session: Session): void {
   );
 }
 
-function drawView(session: Session): void {
+function clearView(): void {
   leaving.abort();
   leaving = new AbortController();
   for (const dialog of document.querySelectorAll("dialog")) dialog.remove();
+  drawnFor = relogin = null;
+  main.replaceChildren();
+}
+
+function drawView(session: Session): void {
+  const isFirst = main.querySelector("h1") === null;
+  clearView();
   const { node } = session;
   const [, item, tab] = path();
-  isSignedIn = node !== null;
+  drawnFor = session;
   drawSide(session);
-  const isFirst = !main.hasChildNodes();
-  main.replaceChildren();
   const { signal } = leaving;
   show(main, node === null ? loginView(session) : currentSection(session)!.open({ node, signal }, item, tab));
   document.title = `${main.querySelector("h1")?.textContent} · Millrace`;
@@ -176,15 +180,44 @@ function arrive(): void {
     keepToken(token);
     history.replaceState(null, "", linkTo()); // keeps the token out of shared links
   }
-  isSignedIn = null;
-  renewSession().catch((error: unknown) => show(main, failure(error)));
+  clearView();
+  void connect();
 }
 
-events.addEventListener("session", () => {
+/** Asks for the session until the broker responds. A view that is open reports the trouble itself. */
+async function connect(): Promise<void> {
+  if (isConnecting) return;
+  isConnecting = true;
+  if (drawnFor === null) show(main, loading());
+  for (; ; await rest(RETRY_MS)) {
+    const [result] = await Promise.allSettled([renewSession()]);
+    if (result.status === "fulfilled") break;
+    if (drawnFor === null) show(main, failure(result.reason), h("p.loading", {}, "Trying again…"));
+  }
+  isConnecting = false;
+}
+
+/** A view belongs to one user. It stays while that user signs in again, and is redrawn for any other. */
+function onSession(): void {
   const session = knownSession()!;
-  if (isSignedIn === (session.node !== null)) drawSide(session);
-  else drawView(session);
-});
+  if (drawnFor === null) return drawView(session);
+  if (drawnFor.node !== null && hasSessionEnded()) return askForLogin(session, drawnFor.user ?? "");
+  const isSame = drawnFor.user === session.user && (drawnFor.node === null) === (session.node === null);
+  if (!isSame) return drawView(session);
+  relogin?.close();
+  relogin = null;
+  drawSide(session);
+}
+
+function askForLogin(session: Session, lastUser: string): void {
+  if (relogin !== null) return;
+  relogin = loginDialog(session, lastUser);
+  // A user who declines must not be left with a view that is no longer updated.
+  relogin.addEventListener("close", () => void (hasSessionEnded() && drawView(knownSession()!)));
+}
+
+events.addEventListener("session", onSession);
+followOtherTabs(() => void connect());
 addEventListener("hashchange", arrive);
 addEventListener("keydown", onKey);
 document.documentElement.dataset["theme"] = localStorage.getItem(THEME_KEY) ?? "";
