@@ -42,7 +42,7 @@ export function aclsOf({ action, host, name, operations, pattern, permission, pr
   if (operations.length === 0) throw new Refusal("bad", "choose at least one operation");
   const isSubject = type === "subject";
   // Kafka's wildcard works only as a whole name, so all subjects are the empty prefix.
-  const isAllSubjects = isSubject && action === "add" && name === WILDCARD && pattern === "literal";
+  const isAllSubjects = isSubject && action === "add" && name === WILDCARD;
   return operations.map((operation) => ({
     resourceType: isSubject ? ResourceType.TOPIC : codeOf(ResourceType, type),
     resourceName: isSubject ? SUBJECT_ACL_PREFIX + (isAllSubjects ? "" : name) : name,

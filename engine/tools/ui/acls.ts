@@ -11,6 +11,8 @@ import { plainAddress } from "../../io/net.ts";
 import { allowsCidrAcls } from "../../cluster/metadata/record_versions.ts";
 import { clientHostOf } from "../../server/net/client_host.ts";
 import { ALTER_CLUSTER, DESCRIBE_CLUSTER } from "../../server/security/needs.ts";
+import { aclDoubts, aclRefusal } from "../client/acl_check.ts";
+import { effectOf, surprisesOf } from "./acl_effects.ts";
 import { aclKey, aclsOf, managesAcls, rowOf } from "./acl_rows.ts";
 import type { AclChange, AclRow } from "./browser/access_api.ts";
 import type { ApiRequest, ApiResponse } from "./browser/api.ts";
@@ -45,9 +47,14 @@ export async function planAcls(context: RequestContext, change: AclChange): Prom
   if (rights === null || settings === null)
     throw new Refusal("bad", "this broker has no authorizer, so it keeps no ACLs");
   const changed = aclsOf(change);
-  const before = await describeAcls(context, ResourceType.CLUSTER);
+  const { action } = change;
+  const added = action === "add" ? changed : [];
+  const [refusal] = added.flatMap((acl) => aclRefusal(acl) ?? []);
+  if (refusal !== undefined) throw new Refusal("bad", refusal);
+  const before = await describeAcls(context, changed[0].resourceType as ResourceType);
   const keys = new Set(changed.map(aclKey));
-  const after = change.action === "add" ? [...before, ...changed] : before.filter((acl) => !keys.has(aclKey(acl)));
+  const after = [...before.filter((acl) => !keys.has(aclKey(acl))), ...added];
+  const plan = { action, changed, before, after };
   const principal = formatPrincipal(rights.principal);
   const manages = (acls: readonly Acl[], host: string): boolean =>
     managesAcls(acls, settings, principal, host, allowsCidrAcls(broker.store.image.metadataVersion));
@@ -56,7 +63,12 @@ export async function planAcls(context: RequestContext, change: AclChange): Prom
     .map((address) => clientHostOf(plainAddress(address)).slice(1))
     .some((host) => manages(before, host) && !manages(after, host));
   const loss = `After this change you (${principal}) can no longer manage ACLs here.`;
-  return { warning: locksOut ? `${loss} Only a super user or another administrator could undo it.` : null };
+  const warnings = [
+    ...new Set(added.flatMap(aclDoubts).map((doubt) => `This may match nothing: ${doubt}.`)),
+    ...surprisesOf(plan, settings),
+    ...(locksOut ? [`${loss} Only a super user or another administrator could undo it.`] : []),
+  ];
+  return { effect: effectOf(plan), warning: warnings.length === 0 ? null : warnings.join("\n") };
 }
 
 export async function changeAcls(context: RequestContext, change: ApiRequest<"changeAcls">): Promise<void> {

@@ -9,11 +9,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Browser, BrowserContext, Page } from "playwright-core";
 import { formatProperties } from "../../../engine/core/config/properties.ts";
+import { Operation, PatternType, Permission, ResourceType } from "../../../engine/core/model/acl.ts";
+import { createAclsRequest, createAclsResponse } from "../../../engine/core/wire/api/30_create_acls.ts";
 import { LeapingClock } from "../../../engine/io/leaping_clock.ts";
 import { WebUi } from "../../../engine/embed/testing/web_ui.ts";
 import { SECURED, USERS, credentials, startSecured } from "../../support/broker/secured.ts";
-import { printed } from "../../support/cli/harness.ts";
-import { Nodes, eventually } from "../../support/node/nodes.ts";
+import { millrace, printed } from "../../support/cli/harness.ts";
+import { Nodes, ask, eventually } from "../../support/node/nodes.ts";
 import { CHROMIUM, startChromium } from "../../support/page/chromium.ts";
 import { DESK, driverOf } from "../../support/page/driver.ts";
 import { addScramUser } from "../../support/page/scram_user.ts";
@@ -347,5 +349,98 @@ describe.skipIf(CHROMIUM === null)("access in a browser", () => {
     await see("typed before", "table");
     await nodes.node(1).stop();
     await see("The broker does not respond.");
+  });
+
+  async function openAcls(properties: Readonly<Record<string, string>> = {}): Promise<void> {
+    await serve({ authorizer: "acl", "super.users": "User:ANONYMOUS", ...properties });
+    await page.goto(`${site.url}#token=${site.token}`);
+    await see("Lock changes");
+    await go("acls");
+  }
+
+  async function typeDenial(typed: Readonly<Record<string, string>>): Promise<void> {
+    await press("Add ACL");
+    await field("Permission").selectOption("deny");
+    for (const [label, text] of Object.entries({ Principal: "bob", Name: "events", ...typed })) {
+      await field(label).fill(text);
+    }
+    await field("read").check();
+  }
+
+  const aclCount = async (): Promise<number> => (await site.call("acls", { filter: "", type: "", skip: 0 })).total;
+
+  test("an ACL that can never match is refused, with what to type", async () => {
+    await openAcls();
+    const host = "Host or CIDR range";
+    for (const [label, text, advice] of [
+      ["Name", "events*", "give events as a prefix"],
+      ["Name", "a, b", "one ACL for each"],
+      ["Principal", "user:bob", "write User:bob"],
+      ["Principal", "User: bob", "write User:bob"],
+      ["Principal", " ", "write User:NAME"],
+      [host, "localhost", "write 127.0.0.1"],
+      [host, "999.1.1", "give an IP address"],
+      [host, "a, b", "one ACL for each"],
+    ] as const) {
+      await typeDenial({ [label]: text });
+      await press("Add");
+      await see(advice, "dialog");
+      await see("Nothing was changed.");
+      if (text === "events*") await look("acl-refused");
+      await press("Close");
+    }
+    expect(await aclCount()).toBe(0);
+  });
+
+  test("Kafka's clients can store such an ACL, and the web UI and the command can remove it", async () => {
+    await openAcls();
+    const creations = ["user:bob", "User:"].map((principal) => ({
+      resourceType: ResourceType.TOPIC,
+      resourceName: "events*",
+      resourcePatternType: PatternType.LITERAL,
+      principal,
+      host: "localhost",
+      operation: Operation.CLUSTER_ACTION,
+      permissionType: Permission.DENY,
+    }));
+    await ask(Number(site.broker.split(":")[1]), createAclsRequest, createAclsResponse, { creations });
+    expect(await aclCount()).toBe(2);
+    const rule = "--topic events* --deny-principal User: --deny-host localhost --operation ClusterAction".split(" ");
+    expect(await millrace(["acls", "-b", site.broker, "--remove", "--force", ...rule])).toMatchObject({ code: 0 });
+    await page.reload();
+    await press("Remove");
+    await see("user:bob will no longer be denied cluster action", "dialog");
+    await press("Remove");
+    await see("No ACLs.");
+  });
+
+  test("the dialog shows the effect, and asks before it closes or opens a resource", async () => {
+    await openAcls({ "allow.everyone.if.no.acl.found": "true" });
+    await typeDenial({});
+    await see('User:bob will be denied read on the topic "events" from any host');
+    await see("all but super users are shut out");
+    await look("acl-first");
+    await press("Add");
+    await see("read the warning");
+    expect(await aclCount()).toBe(0);
+    await field("Go ahead anyway").check();
+    await press("Add");
+    await see("1 ACL added.");
+
+    await typeDenial({ Principal: "eve" });
+    await press("Add");
+    await see("User:eve", "table");
+    await press("Remove");
+    await press("Remove");
+    await page.locator("table").getByText("User:eve").waitFor({ state: "detached" });
+
+    await press("Remove");
+    await see("Without it, it is open to everyone");
+    await look("acl-last");
+    await press("Remove");
+    await see("read the warning");
+    await field("Go ahead anyway").check();
+    await press("Remove");
+    await see("No ACLs.");
   });
 });

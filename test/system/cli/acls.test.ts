@@ -78,6 +78,13 @@ describe("acls", () => {
     ]);
   });
 
+  test("warns of a name that is legal but looks like a pattern", async () => {
+    const rule = ["acls", ...world.at, "--allow-principal", "User:a", "--group", "app-*"];
+    const added = await millrace([...rule, "--add"]);
+    expect(added).toMatchObject({ code: 0, error: expect.stringContaining("give app- as a prefix") as string });
+    expect(await millrace([...rule, "--remove", "--force"])).toMatchObject({ code: 0, error: "" });
+  });
+
   test("refuses what makes no rule, and says what to do", async () => {
     const cases: [string[], string][] = [
       [["--add", "--topic", "x"], "--allow-principal"],
@@ -90,6 +97,9 @@ describe("acls", () => {
       [["--add", "--allow-principal", "User:a", "--topic", "x", "--operation", "Eat"], "DescribeConfigs"],
       [["--add", "--allow-principal", "User:a", "--topic", "x", "--resource-pattern-type", "match"], "prefixed"],
       [["--add", "--allow-principal", "User:a", "--consumer", "--topic", "x"], "--group"],
+      [["--add", "--deny-principal", "User:a", "--topic", "events*"], "give events as a prefix"],
+      [["--add", "--deny-principal", "user:bob", "--topic", "x"], "write User:bob"],
+      [["--add", "--deny-principal", "User:a", "--deny-host", "localhost", "--topic", "x"], "write 127.0.0.1"],
       [["--add", "--list"], "exactly one of"],
     ];
     for (const [args, advice] of cases) {

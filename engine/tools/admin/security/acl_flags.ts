@@ -8,6 +8,7 @@ import {
   WILDCARD,
 } from "../../../core/model/acl.ts";
 import { UsageError } from "../../../core/model/errors.ts";
+import { OPERATION_NAMES } from "../../client/acl_check.ts";
 import type { Flag, Flags } from "../../shell/command.ts";
 
 export const ACL_FLAGS: Record<string, Flag> = {
@@ -54,35 +55,7 @@ export interface Rule {
   readonly permissionType: Permission;
 }
 
-/** Operation names as kafka-acls spells them, such as `DescribeConfigs`. */
-export const OPERATION_NAMES: ReadonlyMap<Operation, string> = new Map(
-  Object.entries(Operation)
-    .filter(([, code]) => code !== Operation.ANY)
-    .map(([name, code]) => [
-      code,
-      name.toLowerCase().replace(/(^|_)(\w)/g, (_, _line, letter: string) => letter.toUpperCase()),
-    ]),
-);
-
-const { ALTER, ALTER_CONFIGS, CLUSTER_ACTION, CREATE, DELETE, DESCRIBE, DESCRIBE_CONFIGS, READ, WRITE } = Operation;
-
-/** The operations that apply to each resource type. An ACL for any other operation would never be checked. */
-const OPERATIONS_OF: Readonly<Partial<Record<ResourceType, readonly Operation[]>>> = {
-  [ResourceType.TOPIC]: [READ, WRITE, CREATE, DELETE, ALTER, DESCRIBE, DESCRIBE_CONFIGS, ALTER_CONFIGS],
-  [ResourceType.GROUP]: [READ, DELETE, DESCRIBE, DESCRIBE_CONFIGS, ALTER_CONFIGS],
-  [ResourceType.CLUSTER]: [
-    CREATE,
-    ALTER,
-    DESCRIBE,
-    CLUSTER_ACTION,
-    DESCRIBE_CONFIGS,
-    ALTER_CONFIGS,
-    Operation.IDEMPOTENT_WRITE,
-  ],
-  [ResourceType.TRANSACTIONAL_ID]: [WRITE, DESCRIBE, Operation.TWO_PHASE_COMMIT],
-  [ResourceType.DELEGATION_TOKEN]: [DESCRIBE],
-  [ResourceType.USER]: [Operation.CREATE_TOKENS, Operation.DESCRIBE_TOKENS],
-};
+const { CREATE, DESCRIBE, READ, WRITE } = Operation;
 
 const NAMED_RESOURCES = [
   ["topic", ResourceType.TOPIC],
@@ -136,7 +109,6 @@ function resourceOperationsOf(flags: Flags, resources: readonly Resource[]): Res
   const [isProducer, isConsumer] = [flags.switch("producer"), flags.switch("consumer")];
   if (!isProducer && !isConsumer) {
     const operations = operationsOf(flags);
-    for (const { type } of resources) requireSupported(type, operations);
     return resources.map((resource) => ({ resource, operations }));
   }
   if (flags.has("operation") || flags.has("deny-principal") || flags.has("deny-host")) {
@@ -161,7 +133,7 @@ function partiesOf(flags: Flags, kind: "allow" | "deny", permissionType: Permiss
   const hosts = flags.list(`${kind}-host`);
   if (principals.length === 0 && hosts.length > 0) throw new UsageError(`--${kind}-host needs --${kind}-principal`);
   for (const principal of principals) {
-    if (!/^[^:]+:./.test(principal)) {
+    if (!principal.includes(":")) {
       throw new UsageError(`--${kind}-principal ${principal}: write it as Type:name, such as User:${principal}`);
     }
   }
@@ -188,16 +160,4 @@ function operationsOf(flags: Flags): Operation[] {
     }
     return found;
   });
-}
-
-function requireSupported(type: ResourceType, operations: readonly Operation[]): void {
-  const supported = OPERATIONS_OF[type] ?? [];
-  const odd = operations.find((operation) => operation !== Operation.ALL && !supported.includes(operation));
-  if (odd === undefined) return;
-  const names = [Operation.ALL, ...supported].map((operation) => OPERATION_NAMES.get(operation)).join(", ");
-  const what = Object.entries(ResourceType)
-    .find(([, code]) => code === type)![0]
-    .toLowerCase()
-    .replaceAll("_", " ");
-  throw new UsageError(`${OPERATION_NAMES.get(odd)} means nothing for a ${what}: there are ${names}`);
 }

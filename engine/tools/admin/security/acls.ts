@@ -7,8 +7,9 @@ import { UsageError } from "../../../core/model/errors.ts";
 import { describeAclsRequest, describeAclsResponse } from "../../../core/wire/api/29_describe_acls.ts";
 import { createAclsRequest, createAclsResponse } from "../../../core/wire/api/30_create_acls.ts";
 import { deleteAclsRequest, deleteAclsResponse } from "../../../core/wire/api/31_delete_acls.ts";
+import { OPERATION_NAMES, aclDoubts, aclRefusal, operationRefusal } from "../../client/acl_check.ts";
 import type { Rule } from "./acl_flags.ts";
-import { ACL_FLAGS, OPERATION_NAMES, resourcesOf, rulesOf } from "./acl_flags.ts";
+import { ACL_FLAGS, resourcesOf, rulesOf } from "./acl_flags.ts";
 import type { Resource } from "./acl_flags.ts";
 import type { Command, Flags, Terminal } from "../../shell/command.ts";
 import { CONNECTION_FLAGS, withCluster } from "../../shell/connection_flags.ts";
@@ -74,6 +75,7 @@ function list(flags: Flags, terminal: Terminal): Action {
 
 function add(flags: Flags, terminal: Terminal): Action {
   const acls = wantedAcls(flags, false);
+  checkNew(acls, flags, terminal);
   return async (cluster) => {
     if (flags.script !== null) await announceAdding(cluster, acls, terminal);
     const creations = acls.map(({ patternType: resourcePatternType, ...acl }) => ({ ...acl, resourcePatternType }));
@@ -83,6 +85,14 @@ function add(flags: Flags, terminal: Terminal): Action {
     else if (flags.script === null) for (const text of groupTexts("Added ACLs", acls)) terminal.out(text);
     return 0;
   };
+}
+
+/** A script that was written for kafka-acls fails only where Kafka's tool does. */
+function checkNew(acls: readonly Acl[], { script }: Flags, terminal: Terminal): void {
+  const [refusal] = acls.flatMap((acl) => (script === null ? aclRefusal : operationRefusal)(acl) ?? []);
+  if (refusal !== undefined) throw new UsageError(printable(refusal));
+  const warnings = new Set(acls.flatMap((acl) => aclRefusal(acl) ?? aclDoubts(acl)));
+  for (const warning of warnings) terminal.error(`warning: ${printable(warning)}\n`);
 }
 
 /** kafka-acls tells the ACLs that exist already from those that it adds. */

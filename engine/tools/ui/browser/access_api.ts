@@ -8,8 +8,9 @@ export interface AccessApi {
   logout(request: Nothing): Nothing;
   /** An empty type selects all. Each word of the filter must occur in the ACL. */
   acls(request: { filter: string; type: string; skip: number }): Listed<AclRow> & { hasAuthorizer: boolean };
-  /** Warns if the user could not manage ACLs after the change. */
-  planAcls(request: AclChange): { warning: string | null };
+  /** Refuses a new ACL that can never match. `warning` has a line for each consequence that needs consent. */
+  planAcls(request: AclChange): { effect: string; warning: string | null };
+  /** `acceptsLockout` is the consent to all of the plan's warning. */
   changeAcls(request: AclChange & { acceptsLockout: boolean }): Nothing;
 }
 

@@ -1,15 +1,16 @@
 import type { AclChange, AclRow } from "./access_api.ts";
 import { changeDialog } from "./dialogs.ts";
-import { h } from "./dom.ts";
+import { h, show } from "./dom.ts";
 import type { Child } from "./dom.ts";
 import { counted } from "./format.ts";
-import { badge, button, field, filterBox, heading, listQuery, live, notice } from "./parts.ts";
+import { badge, button, failure, field, filterBox, heading, listQuery, live, notice } from "./parts.ts";
 import { pagedTable, select, withCommands } from "./parts.ts";
 import { choose, chosen } from "./place.ts";
 import { call } from "./server.ts";
 import type { View } from "./server.ts";
 
 const REFRESH_MS = 5_000;
+const TYPING_MS = 400;
 const CLUSTER_NAME = "kafka-cluster";
 const CONFIGS = ["describe_configs", "alter_configs"];
 
@@ -124,16 +125,7 @@ function addDialog(done: () => void): void {
 }
 
 function removeDialog(row: AclRow, done: () => void): void {
-  const content = h(
-    "p",
-    {},
-    ruleOf(row),
-    " on ",
-    resourceOf(row),
-    " for ",
-    h("bdi", {}, row.principal),
-    ` from ${row.host === "*" ? "any host" : row.host}`,
-  );
+  const content = h("p", {}, ruleOf(row), " on ", resourceOf(row), " for ", h("bdi", {}, row.principal));
   aclDialog("Remove ACL", content, h("button.danger", {}, "Remove"), done, () => ({
     ...row,
     action: "remove",
@@ -141,7 +133,7 @@ function removeDialog(row: AclRow, done: () => void): void {
   }));
 }
 
-/** Asks again before a change that would lock the user out. The consent holds for that very change only. */
+/** Shows the effect while the user types. A warning needs consent, which holds for that very change and warning. */
 function aclDialog(
   title: string,
   content: Child,
@@ -150,19 +142,48 @@ function aclDialog(
   changeOf: () => AclChange,
 ): void {
   const consent = h("input", { type: "checkbox" });
-  const question = h("label.toggle", { hidden: true }, consent, "Go ahead although this locks me out");
-  let warnedAbout = "";
-  changeDialog(title, [content, question], action, async () => {
+  const question = h("label.toggle", { hidden: true }, consent, "Go ahead anyway");
+  const preview = h("div.stack");
+  let shown = "";
+  let newest = 0;
+  let timer = 0;
+  const draw = (about: string, text: Child, asks: boolean): void => {
+    consent.checked &&= about === shown;
+    shown = about;
+    question.hidden = !asks;
+    show(preview, text);
+  };
+  /** Resolves to whether the change has a warning. */
+  const plan = async (change: AclChange): Promise<boolean> => {
+    const own = ++newest;
+    const { effect, warning } = await call("planAcls", change).catch((error: unknown) => {
+      if (own === newest) draw("", failure(error), false);
+      throw error;
+    });
+    const warnings = warning?.split("\n").map((line) => notice("warn", line)) ?? [];
+    if (own === newest) draw(JSON.stringify([change, warning]), [notice("quiet", effect), warnings], warning !== null);
+    return warning !== null;
+  };
+  const replan = (): void => {
     const change = changeOf();
-    const { warning } = await call("planAcls", change);
-    const acceptsLockout = consent.checked && warnedAbout === JSON.stringify(change);
-    question.hidden = warning === null;
-    if (warning !== null && !acceptsLockout) {
-      [warnedAbout, consent.checked] = [JSON.stringify(change), false];
-      throw new Error(warning);
-    }
-    await call("changeAcls", { ...change, acceptsLockout });
-    done();
+    if (change.operations.length > 0 && fields.querySelector(":invalid") === null) plan(change).catch(() => {});
+    else draw("", null, false);
+  };
+  const oninput = (): void => {
+    newest++;
+    consent.checked = false;
+    clearTimeout(timer);
+    timer = setTimeout(replan, TYPING_MS);
+  };
+  const fields = h("div.stack", { oninput }, content);
+  replan();
+  changeDialog(title, [fields, preview, question], action, async () => {
+    clearTimeout(timer);
+    const change = changeOf();
+    // The preview shows why.
+    const hasWarning = await plan(change).catch(() => Promise.reject(new Error("Nothing was changed.")));
+    if (hasWarning && !consent.checked) throw new Error("Nothing was changed: read the warning, and confirm it.");
+    await call("changeAcls", { ...change, acceptsLockout: hasWarning }).finally(done);
     return `${counted(change.operations.length, "ACL")} ${change.action === "add" ? "added" : "removed"}.`;
   });
 }
