@@ -2,6 +2,9 @@ import type { Broker } from "../../server/kafka/broker.ts";
 import { Cluster } from "../../cluster/client/cluster.ts";
 import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
 import type { Credentials } from "../../cluster/client/sasl_login.ts";
+import { DEFAULT_SETTINGS, RemoteBackend } from "../../embed/database/remote/remote_backend.ts";
+import { Session } from "../../embed/database/session.ts";
+import { ignore } from "../../io/async/wait.ts";
 import { isAnyHost } from "../../io/net.ts";
 import { openTlsIdentity, ownTlsDialer, tlsDialer } from "../../io/runtime/tls.ts";
 import { formatHostAndPort } from "../../core/config/listener.ts";
@@ -16,6 +19,11 @@ const RESPONSE_TIMEOUT_MS = 30_000;
 /** Controller requests get their own connection: responses are ordered, and a leaderless quorum never responds. */
 type Purpose = "brokers" | "controllers";
 
+export interface LinkedDatabase {
+  readonly backend: RemoteBackend;
+  readonly session: Session;
+}
+
 /**
  * Link: one web UI user's connections to the cluster. They are ordinary Kafka client connections, so
  * authentication, ACLs and quotas apply, and partitions led by other brokers are reachable.
@@ -27,6 +35,7 @@ export class Link {
   readonly #entrance: Entrance;
   readonly #login: Credentials | null;
   readonly #clusters = new Map<Purpose, Promise<Cluster>>();
+  #database: Promise<LinkedDatabase> | null = null;
   #streams = new Set<TcpStream>();
 
   constructor(broker: Broker, entrance: Entrance, login: Credentials | null) {
@@ -51,6 +60,22 @@ export class Link {
     return cluster;
   }
 
+  /** For the library's code, such as that of job queues. */
+  database(): Promise<LinkedDatabase> {
+    if (this.#database !== null) return this.#database;
+    const connecting = this.connectBackend(CLIENT_ID, RESPONSE_TIMEOUT_MS);
+    const opening = connecting.then((backend) => ({ backend, session: new Session(backend) }));
+    opening.catch(() => void (this.#database === opening && (this.#database = null)));
+    return (this.#database = opening);
+  }
+
+  /** A Session on the result closes it. */
+  connectBackend(clientId: string, timeoutMs: number): Promise<RemoteBackend> {
+    const { clock, codecs, logger, random } = this.#broker;
+    const settings = { ...DEFAULT_SETTINGS, clientId, timeoutMs };
+    return RemoteBackend.connect({ clock, codecs, logger, random }, this.#server, settings);
+  }
+
   /** Returns the broker's advertised address. */
   addressOf(id: number): { readonly host: string; readonly port: number } | undefined {
     const { config, image, nodeId } = this.#broker.store;
@@ -65,8 +90,7 @@ export class Link {
     return this.#own.host === "localhost" ? "127.0.0.1" : this.#own.host;
   }
 
-  /** For a client that makes its own connections. */
-  get server(): { readonly servers: string; readonly dialer: Dialer; readonly login?: Credentials } {
+  get #server(): { readonly servers: string; readonly dialer: Dialer; readonly login?: Credentials } {
     const [{ host, port }, login] = [this.#own, this.#login];
     return { servers: formatHostAndPort(host, port), dialer: this.#dialer(), ...(login !== null && { login }) };
   }
@@ -75,6 +99,8 @@ export class Link {
     const streams = this.#streams;
     this.#streams = new Set();
     this.#clusters.clear();
+    this.#database?.then(({ session }) => session.close()).catch(ignore);
+    this.#database = null;
     for (const stream of streams) stream.close();
   }
 
@@ -84,7 +110,7 @@ export class Link {
   }
 
   #connect(): Promise<Cluster> {
-    const { servers, ...options } = this.server;
+    const { servers, ...options } = this.#server;
     return Cluster.connect(servers, CLIENT_ID, this.#broker.clock, {
       ...options,
       answerMsMax: RESPONSE_TIMEOUT_MS,

@@ -47,7 +47,18 @@ const WATCHED_MS = 15 * 60_000;
 const CALLS_MAX = { look: 32, records: 4, schemas: 8, change: 8, login: 4 } as const;
 const LOGIN_BYTES_MAX = 16 * 1024;
 /** The request fields logged for a change. Values are excluded because they may be secrets. */
-const LOGGED_FIELDS = ["topic", "group", "kind", "name", "setting", "action", "type", "principal", "permission"];
+const LOGGED_FIELDS = [
+  "topic",
+  "group",
+  "queue",
+  "kind",
+  "name",
+  "setting",
+  "action",
+  "type",
+  "principal",
+  "permission",
+];
 const REGISTRY_REFUSALS = { missing: "missing", invalid: "bad", denied: "forbidden", unavailable: "away" } as const;
 
 /**

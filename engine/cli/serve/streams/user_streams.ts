@@ -3,7 +3,6 @@ import { ConfigResourceType } from "../../../cluster/metadata/image.ts";
 import { SharedEngine } from "../../../database/shared_engine.ts";
 import type { Backend } from "../../../embed/database/backend.ts";
 import { LocalBackend } from "../../../embed/database/local/local_backend.ts";
-import { DEFAULT_SETTINGS, RemoteBackend } from "../../../embed/database/remote/remote_backend.ts";
 import { Session } from "../../../embed/database/session.ts";
 import { KEEP_RECORDS } from "../../../embed/default_retention.ts";
 import { HttpRefusal } from "../../../embed/http/reply.ts";
@@ -20,7 +19,8 @@ interface Opened {
   usedAtMs: number;
 }
 
-const SETTINGS = { ...DEFAULT_SETTINGS, clientId: "millrace-http", timeoutMs: 20_000 };
+const CLIENT_ID = "millrace-http";
+const TIMEOUT_MS = 20_000;
 const USERS_MAX = 256;
 /** Longer than any response lasts. */
 const IDLE_MS = 120_000;
@@ -81,9 +81,7 @@ export class UserStreams {
   }
 
   #remote(login: Credentials | null): Promise<Backend> {
-    const { clock, codecs, logger, random } = this.#broker;
-    const { server } = new Link(this.#broker, this.#entrance, login);
-    return RemoteBackend.connect({ clock, codecs, logger, random }, server, SETTINGS);
+    return new Link(this.#broker, this.#entrance, login).connectBackend(CLIENT_ID, TIMEOUT_MS);
   }
 
   #close(id: string): Promise<void> {

@@ -3,13 +3,12 @@ import { printable, printableLines } from "../../../core/base/printable.ts";
 import { UsageError } from "../../../core/model/errors.ts";
 import type { DeadJob } from "../../../embed/database/api.ts";
 import type { QueueHandle } from "../../../embed/database/queue/queue.ts";
+import { errorSummary } from "../../client/job_error.ts";
 import { jsonBytes } from "../../client/record_json.ts";
 import type { Flags, Terminal } from "../../shell/command.ts";
 import { tableText } from "../../shell/table.ts";
 
 type Job = DeadJob<unknown>;
-
-const ERROR_CELL_LENGTH_MAX = 200;
 
 export async function listDead(queue: QueueHandle, flags: Flags, terminal: Terminal): Promise<void> {
   const limit = flags.number("limit", 1) ?? Infinity;
@@ -21,7 +20,7 @@ export async function listDead(queue: QueueHandle, flags: Flags, terminal: Termi
   for await (const job of deadJobs(queue, ids)) {
     if (isJson) terminal.out(`${count === 0 ? "[" : ","}${jsonOf(job)}`);
     else if (ids.length > 0) terminal.out(`${count === 0 ? "" : "\n"}${detailsOf(job)}`);
-    else rows.push([job.id, timeOf(job), String(job.attempts), errorCell(job.error)]);
+    else rows.push([job.id, timeOf(job), String(job.attempts), errorSummary(job.error)]);
     if (++count === limit) break;
     await terminal.drained();
   }
@@ -79,9 +78,4 @@ function detailsOf(job: Job): string {
 
 function timeOf({ diedAt }: Job): string {
   return new Date(diedAt).toISOString();
-}
-
-function errorCell(error: string): string {
-  const line = error.split("\n", 1)[0]!;
-  return line.length > ERROR_CELL_LENGTH_MAX ? `${line.slice(0, ERROR_CELL_LENGTH_MAX).toWellFormed()}...` : line;
 }

@@ -1,11 +1,12 @@
 import type { Cluster } from "../../../cluster/client/cluster.ts";
 import { didYouMean } from "../../../core/base/spelling.ts";
 import { UsageError } from "../../../core/model/errors.ts";
-import { jobsTopicOf, queueOf, queueOfState, stateTopicOf } from "../../../core/model/queue_names.ts";
+import { queueOf } from "../../../core/model/queue_names.ts";
 import type { QueueCounts } from "../../../embed/database/api.ts";
 import { findQueue } from "../../../embed/database/queue/existing_queue.ts";
 import type { QueueHandle } from "../../../embed/database/queue/queue.ts";
 import { Session } from "../../../embed/database/session.ts";
+import { queuesAmong } from "../../client/queue_list.ts";
 import type { Command, Flags, Terminal } from "../../shell/command.ts";
 import { CONNECTION_FLAGS, withCluster } from "../../shell/connection_flags.ts";
 import { tableText } from "../../shell/table.ts";
@@ -83,14 +84,11 @@ function checkUsage(action: string, operands: readonly string[], flags: Flags): 
   }
 }
 
-/** Sorted. A topic that a producer has created under such a name is no queue until a program opens it. */
 async function queueNames(cluster: Cluster, terminal: Terminal): Promise<string[]> {
-  const topics = new Set((await allTopics(cluster)).map(({ name }) => name));
-  const names = new Set([...topics].flatMap((topic) => queueOf(topic) ?? queueOfState(topic) ?? []));
-  return [...names].filter((name) => {
-    const missing = [jobsTopicOf(name), stateTopicOf(name)].find((topic) => !topics.has(topic));
-    if (missing !== undefined) terminal.error(`${name} is left out until a program opens it: it lacks ${missing}\n`);
-    return missing === undefined;
+  return queuesAmong((await allTopics(cluster)).map(({ name }) => name)).flatMap(({ missingTopic, name }) => {
+    if (missingTopic === null) return name;
+    terminal.error(`${name} is left out until a program opens it: it lacks ${missingTopic}\n`);
+    return [];
   });
 }
 

@@ -11,6 +11,8 @@ import { loginDialog, loginView } from "./login.ts";
 import { overviewView } from "./overview.ts";
 import { button, failure, heading, loading, table } from "./parts.ts";
 import { linkTo, path } from "./place.ts";
+import { queueView } from "./queue.ts";
+import { queuesView } from "./queues.ts";
 import { events, followOtherTabs, hasSessionEnded, keepToken, knownSession } from "./server.ts";
 import { renewSession, rest, signOut } from "./server.ts";
 import type { View } from "./server.ts";
@@ -50,10 +52,15 @@ const SECTIONS: readonly Section[] = [
     needsRegistry: true,
     open: (view, subject) => (subject === undefined ? subjectsView(view) : subjectView(view, subject)),
   },
+  {
+    name: "queues",
+    icon: "M3 7v10M8 7v10M13 7v10M17 12h5M19 9l3 3-3 3",
+    open: (view, queue) => (queue === undefined ? queuesView(view) : queueView(view, queue)),
+  },
 ];
 
 const KEYS = [
-  ["1 … 7", "Go to a section"],
+  ["1 … 8", "Go to a section"],
   ["/", "Filter or search"],
   ["j, k", "Next row, previous row"],
   ["Enter", "Open"],
@@ -167,7 +174,7 @@ function onKey(event: KeyboardEvent): void {
     rows[rows.findIndex((row) => row === document.activeElement) + (key === "j" ? 1 : -1)]?.focus();
   } else if (key === "/") main.querySelector<HTMLElement>("[type=search]")?.focus();
   else if (key === "?") showKeys();
-  else if (/^[1-7]$/.test(key)) side.querySelectorAll<HTMLElement>("nav a")[Number(key) - 1]?.click();
+  else if (/^[1-8]$/.test(key)) side.querySelectorAll<HTMLElement>("nav a")[Number(key) - 1]?.click();
   else return;
   event.preventDefault();
 }
