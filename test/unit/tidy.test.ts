@@ -23,8 +23,8 @@ const LAYERS = [
   "zookeeper/wire", "zookeeper/tree", "zookeeper/quorum", "zookeeper/server", "zookeeper",
   "registry/formats", "registry/state", "registry/api", "registry",
   "node",
-  "tools/client", "tools/inspect", "tools/salvage", "tools/backup", "tools/ui",
-  "embed", "embed/testing",
+  "tools/client", "tools/inspect", "tools/salvage", "tools/backup",
+  "embed", "tools/ui", "embed/testing",
   "tools/shell", "tools/admin", "tools/bench", "tools/images",
   "cli/data", "cli/backup", "cli/serve", "cli/kafka_scripts", "cli", "packaging",
 ];

@@ -99,6 +99,7 @@ test("an open page closes when its listener begins to require certificates", asy
     name: "1",
     setting: "listener.name.ssl.ssl.client.auth",
     value: "required",
+    acceptsRisks: true,
   });
   expect(await open.refusal("createTopic", { topic: "u", partitions: 1, replicas: 1, policy: "" })).toStartWith("401");
 });
