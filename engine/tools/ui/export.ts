@@ -1,9 +1,11 @@
 /** Exports the matches of a search, a piece for each call. Partitions follow one another, each in offset order. */
 import { csvLine } from "../../core/base/csv.ts";
+import { printable } from "../../core/base/printable.ts";
 import { CompressionError } from "../../core/model/compression.ts";
 import { RecordsError } from "../../core/model/records.ts";
 import type { StoredRecord } from "../../core/model/records.ts";
 import { Turn } from "../../io/async/turn.ts";
+import { isJson, jsonOnOneLine } from "../client/json_members.ts";
 import { decodedRecordJson, recordJson } from "../client/record_json.ts";
 import { PARTS, lossOf } from "../client/registry/record_codec.ts";
 import type { ApiRequest } from "./browser/api.ts";
@@ -12,20 +14,22 @@ import { RecordFields, parsePath } from "./field_paths.ts";
 import type { FieldPath } from "./field_paths.ts";
 import { MessageDecoder } from "./message_decoder.ts";
 import type { DecodedRecord } from "./message_decoder.ts";
-import { Needle } from "./needle.ts";
-import { fetchBatches } from "./records.ts";
+import { Needle, looksBinary } from "./needle.ts";
+import { fetchBatches, hasKey } from "./records.ts";
 import type { RequestContext } from "./request_context.ts";
-import { CALL_MS, lengthOf, searchScope } from "./search.ts";
+import { CALL_MS, keyOfQuery, lengthOf, searchScope } from "./search.ts";
 
 const FETCH_BYTES = 256 * 1024;
 /** A call ends with the record that brings its text to this length. */
 const TEXT_LENGTH = 1024 * 1024;
 const LOSS_NOTE = "some messages have Protobuf fields that are not in their schema: only exact bytes keep them";
-const fromUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+const BASE64_PREFIX = "base64:";
+const UTF8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
 export async function exportMessages(context: RequestContext, query: ApiRequest<"export">): Promise<Exported> {
-  const { notes, ranges, topic } = await searchScope(context, { ...query, after: null });
+  const { notes, ranges, skipped, topic } = await searchScope(context, { ...query, after: null });
   const { committed, format, rowsMax } = query;
+  const key = keyOfQuery(query);
   const paths = query.columns.map(parsePath);
   const [needle, decoder] = [new Needle(query.text), new MessageDecoder(context, query)];
   const [turn, call] = [new Turn(context.clock), new Turn(context.clock, CALL_MS)];
@@ -44,14 +48,14 @@ export async function exportMessages(context: RequestContext, query: ApiRequest<
 
   /** Returns the first offset that is still unread. */
   const readSome = async ({ from, partition, to }: SearchRange): Promise<number> => {
-    const reading = { topic, partition, offset: from, bytesMax: FETCH_BYTES, committed };
+    const reading = { topic, partition, offset: from, only: key && { key, to }, bytesMax: FETCH_BYTES, committed };
     const batches = (await fetchBatches(context, reading)).filter((batch) => batch.to > from);
     for (const batch of batches) {
       try {
         for (const record of await batch.open()) {
           if (turn.isOver) await turn.next();
           if (record.offset >= to) return to;
-          if (record.offset >= from) await add(partition, record);
+          if (record.offset >= from && hasKey(record, key)) await add(partition, record);
           if (isFull()) return record.offset + 1;
         }
       } catch (error) {
@@ -73,7 +77,7 @@ export async function exportMessages(context: RequestContext, query: ApiRequest<
   if (decoder.failure !== null) notes.push(`some messages are not decoded: ${decoder.failure}`);
   if (isLossy) notes.push(LOSS_NOTE);
   const head = format === "csv" ? csvLine(["partition", "offset", "time", ...query.columns, "headers", "note"]) : "";
-  return { head, text, count, rest, passed: lengthOf(ranges) - lengthOf(rest), notes };
+  return { topicId: topic.id, head, text, count, rest, passed: lengthOf(ranges) - lengthOf(rest), skipped, notes };
 }
 
 function csvRow(partition: number, decoded: DecodedRecord, paths: readonly FieldPath[]): string {
@@ -94,16 +98,21 @@ function csvRow(partition: number, decoded: DecodedRecord, paths: readonly Field
     headers.length === 0 ? "" : JSON.stringify(headers.map(({ key, value }) => [key, cellOf(value)])),
     problems.join("; "),
   ];
+  return `${cells.map(escaped).join(",")}\n`;
+}
+
+function escaped(cell: string): string {
   // A negative number is no formula, and a spreadsheet should calculate with it.
-  return `${cells.map((cell) => (/^(-\d+(\.\d+)?)?$/.test(cell) ? cell : csvLine([cell]).slice(0, -1))).join(",")}\n`;
+  if (/^(-\d+(\.\d+)?)?$/.test(cell)) return cell;
+  // The escaping of other text would double JSON's backslashes. JSON keeps its meaning on one printable line.
+  const isStructure = /^\s*[{["]/.test(cell) && isJson(cell);
+  return csvLine([isStructure ? printable(jsonOnOneLine(cell).trim()) : cell]).slice(0, -1);
 }
 
 function cellOf(bytes: Uint8Array | null): string | null {
   if (bytes === null) return null;
-  try {
-    if (!bytes.includes(0)) return fromUtf8.decode(bytes);
-  } catch {
-    // Not UTF-8.
-  }
-  return `base64:${Buffer.from(bytes).toString("base64")}`;
+  const text = UTF8.decode(bytes);
+  return looksBinary(text) || text.startsWith(BASE64_PREFIX)
+    ? BASE64_PREFIX + Buffer.from(bytes).toString("base64")
+    : text;
 }

@@ -57,6 +57,7 @@ export async function suggestFields(context: RequestContext, request: ApiRequest
   const varies = (path: string): boolean => (values.get(path)?.size ?? 0) > 1;
   const envelope = ["event.type", ...["event.source", "event.subject"].filter(varies)];
   return {
+    topicId: topic.id,
     fields: [...values.keys()].sort((one, other) => Number(varies(other)) - Number(varies(one))),
     columns: events === 0 ? ["key", "value"] : ["key", ...envelope, others === 0 ? "event.data" : "value"],
   };

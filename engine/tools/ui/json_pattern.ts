@@ -5,6 +5,9 @@ const GAP = `\\s{0,${GAP_LENGTH_MAX}}`;
 /** Some JSON encoders (Go, Gson, PHP, .NET) escape these characters for HTML safety. */
 const OFTEN_ESCAPED = /[/<>&'=+]/;
 
+/** All encoders escape these inside a string. */
+const ALWAYS_ESCAPED = /["\\\0-\x1f]/;
+
 export interface JsonPattern {
   /** Expects lower-case input. */
   readonly regex: RegExp;
@@ -18,19 +21,32 @@ export interface JsonPattern {
  */
 export function jsonPatternOf(text: string): JsonPattern | null {
   const isJson = /["{}[\]]/.test(text);
-  if (!isJson && !OFTEN_ESCAPED.test(text)) return null;
+  const isEscapedInString = ALWAYS_ESCAPED.test(text);
+  if (!isJson && !isEscapedInString && !OFTEN_ESCAPED.test(text)) return null;
   // Gaps are never adjacent or at either end, which avoids costly backtracking over whitespace.
   const tokens = isJson ? text.split(/([{}[\],:])/).map((token) => token.trim()) : [text];
-  const spelt = tokens.filter((token) => token !== "").map((token) => token.replace(/[^]/gu, spellingsOf));
-  const lengthMax = text.length * "\\u0000".length + (spelt.length - 1) * GAP_LENGTH_MAX;
-  return { regex: new RegExp(spelt.join(GAP)), lengthMax };
+  const words = tokens.filter((token) => token !== "");
+  const sourceOf = (spellings: (char: string) => string[]): string =>
+    words.map((word) => word.replace(/[^]/gu, (char) => anyOf(spellings(char)))).join(GAP);
+  // A choice between one backslash and two at each character would backtrack exponentially.
+  const sources = [spellingsOf, ...(isEscapedInString ? [spellingsInString] : [])].map(sourceOf);
+  const lengthMax = text.length * "\\u0000".length + (words.length - 1) * GAP_LENGTH_MAX;
+  return { regex: new RegExp(sources.join("|")), lengthMax };
 }
 
-function spellingsOf(char: string): string {
+function spellingsOf(char: string): string[] {
   const small = char.toLowerCase();
   const forms = [small];
   if (OFTEN_ESCAPED.test(char) || char > "~") forms.push(asciiOnly(char), asciiOnly(small));
   if (char === "/") forms.push("\\/");
+  return forms;
+}
+
+function spellingsInString(char: string): string[] {
+  return ALWAYS_ESCAPED.test(char) ? [JSON.stringify(char).slice(1, -1), asciiOnly(char)] : spellingsOf(char);
+}
+
+function anyOf(forms: readonly string[]): string {
   const sources = [...new Set(forms)].map((form) => form.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&"));
   return sources.length === 1 ? sources[0]! : `(?:${sources.join("|")})`;
 }

@@ -2,6 +2,7 @@ import type { Encoding, MessageApi, NewHeader, Original, PurgeRange, SearchRange
 import { exportMessages } from "./export.ts";
 import { PATH_BYTES_MAX } from "./field_paths.ts";
 import { suggestFields } from "./field_samples.ts";
+import { findTopic } from "./find_topic.ts";
 import { ROWS_MAX } from "./listing.ts";
 import { produce } from "./produce.ts";
 import { planPurge, purge } from "./purge.ts";
@@ -13,6 +14,8 @@ import { listOf, oneOf, orNull, record, text, truth, whole } from "./shapes.ts";
 import { checkSubjects, listSubjects, showSubject } from "./subjects.ts";
 
 const COLUMNS_MAX = 20;
+/** In base64. */
+const KEY_LENGTH_MAX = 8 * 1024;
 const content = text(2 * 1024 * 1024);
 /** Producers can set arbitrary timestamps. */
 const time = orNull(whole(-(2 ** 63), 2 ** 63));
@@ -24,6 +27,7 @@ const search = {
   partition: orNull(partition),
   start: oneOf("newest", "oldest", "offset", "time"),
   at: count,
+  key: orNull(text(KEY_LENGTH_MAX)),
   text: text(256),
   committed: truth,
   decodesKeys,
@@ -36,6 +40,7 @@ const encoding = orNull(
 const keeps = listOf(oneOf("key", "value", "headers"), 3);
 
 export const MESSAGE_ROUTES: Routes<keyof MessageApi> = {
+  findTopic: { kind: "look", serve: findTopic, fields: { topic: name } },
   messages: {
     kind: "records",
     serve: findMessages,

@@ -14,6 +14,11 @@ const HEX_BYTES = 32;
 const UTF8_BYTES_MAX = 4;
 const UTF8 = new TextDecoder();
 
+/** Whether bytes that were decoded as UTF-8 to this text are shown as hex. */
+export function looksBinary(text: string): boolean {
+  return /[\0-\x08\x0e-\x1a\ufffd]/.test(text);
+}
+
 /** A case-insensitive search term for keys, values and headers. */
 export class Needle {
   /** The term in literal form, and as escaped by ASCII-only JSON encoders. */
@@ -55,7 +60,7 @@ export class Needle {
     if (bytes === null) return null;
     const wantedBytes = this.#forms[0] === "" ? (EXCERPT_LENGTH + 1) * UTF8_BYTES_MAX : PIECE_BYTES;
     const whole = UTF8.decode(bytes.subarray(0, wantedBytes));
-    if (/[\0-\x08\x0e-\x1a\ufffd]/.test(whole.slice(0, EXCERPT_LENGTH))) {
+    if (looksBinary(whole.slice(0, EXCERPT_LENGTH))) {
       return {
         text: Buffer.from(bytes.subarray(0, HEX_BYTES))
           .toString("hex")

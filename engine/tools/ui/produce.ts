@@ -1,11 +1,12 @@
+import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
 import { partitionOfKey } from "../../cluster/client/partitioner.ts";
 import { plainBatch } from "../../core/model/records.ts";
 import type { RecordInput, StoredRecord } from "../../core/model/records.ts";
-import { UsageError } from "../../core/model/errors.ts";
+import { KafkaError, UsageError } from "../../core/model/errors.ts";
 import { crc32 } from "../../io/crypto/crc32.ts";
 import { scans } from "../../io/scans.ts";
 import { WRITE_TOPIC } from "../../server/security/needs.ts";
-import { produceBatch } from "../client/producer.ts";
+import { Refused, produceBatch } from "../client/producer.ts";
 import { PARTS, framingOf, withEncoded, withoutSchemaHeader, writerOf } from "../client/registry/record_codec.ts";
 import type { Part } from "../client/registry/record_codec.ts";
 import type { RegisteredSchema } from "../client/registry/registry_client.ts";
@@ -30,7 +31,15 @@ export async function produce(context: RequestContext, params: NewMessage): Prom
   const records = plainBatch([record], context.clock.wallMs(), scans().crc32c);
   const client = await context.cluster.broker(partitions[index].leader);
   const route = { topic: { place: { id, name } }, index };
-  return { partition: index, offset: await produceBatch(client, route, records, { timeoutMs: TIMEOUT_MS }) };
+  const offset = await produceBatch(client, route, records, { timeoutMs: TIMEOUT_MS }).catch(withDoubt);
+  return { partition: index, offset };
+}
+
+/** Only a refusal by the leader proves that nothing was written. */
+function withDoubt(error: unknown): never {
+  if (error instanceof Refused || !(error instanceof KafkaError || error instanceof ConnectionLost)) throw error;
+  const advice = "It may have been written: look at the topic before you send it again.";
+  throw new Refusal("away", `The leader did not confirm the message (${error.message}). ${advice}`);
 }
 
 /** Returns null if any partition will do, as it does for an empty key in librdkafka. */

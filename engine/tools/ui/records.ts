@@ -11,6 +11,7 @@ import { pendingErasures, shownRecords } from "../../database/erasure/pending_er
 import type { Decoding, Part } from "../client/registry/record_codec.ts";
 import type { ApiRequest } from "./browser/api.ts";
 import type { Decoding as ShownDecoding, WholeMessage } from "./browser/message_api.ts";
+import { lookUpKey } from "./key_lookup.ts";
 import { MessageDecoder } from "./message_decoder.ts";
 import { Refusal } from "./refusal.ts";
 import { topicFor } from "./request_context.ts";
@@ -30,6 +31,8 @@ export interface Reading {
   readonly offset: number;
   readonly bytesMax: number;
   readonly committed: boolean;
+  /** Only the records of this key are wanted, and only those below `to`. */
+  readonly only?: { readonly key: Uint8Array; readonly to: number } | null;
 }
 
 /** Offsets [from, to). */
@@ -45,12 +48,18 @@ const REMOTE_FETCHES_MAX = 20;
 
 /** Waits only for remote storage. The result is empty if the log has no records at or after the offset. */
 export async function fetchBatches(context: RequestContext, reading: Reading, attempt = 1): Promise<FetchedBatch[]> {
-  const { bytesMax, committed, offset, partition, topic } = reading;
+  const { bytesMax, committed, offset, only = null, partition, topic } = reading;
   const client = await context.cluster.broker(topic.partitions[partition].leader);
   const tools = { codecs: context.broker.codecs, crc32c: scans().crc32c, unpackedBytesMax: UNPACKED_BYTES_MAX };
   const options = { ...tools, committedOnly: committed, waitMs: 0, partitionBytes: bytesMax };
   const mayHaveErasures = erasureIdOf(context.broker.store.image, topic.id) !== null;
   const erasures = mayHaveErasures ? await pendingErasures(client, { topic, partition, from: offset }) : null;
+  // The index has only committed records.
+  const indexed =
+    only !== null && committed ? await lookUpKey(client, { ...only, topic, partition, from: offset }) : null;
+  if (indexed !== null) {
+    return [{ from: offset, to: indexed.to, open: async () => shownRecords(indexed.records, erasures) }];
+  }
   const [fetched] = await fetchBytes(client, [{ topic, partition, from: offset }], options);
   if (fetched instanceof Error) throw fetched;
   const { aborted, bytes } = fetched;
@@ -73,6 +82,11 @@ export async function fetchBatches(context: RequestContext, reading: Reading, at
     };
     return { from: baseOffsetOf(bytes, span.start), to: nextOffsetOf(bytes, span.start), open };
   });
+}
+
+/** A batch that was read for a key has other keys too, unless it comes from the index. */
+export function hasKey({ key }: StoredRecord, wanted: Uint8Array | null): boolean {
+  return wanted === null || (key !== null && Buffer.compare(key, wanted) === 0);
 }
 
 export function sizeOf({ headers, key, value }: StoredRecord): number {

@@ -14,7 +14,7 @@ import { ROWS_MAX } from "./listing.ts";
 import { MessageDecoder } from "./message_decoder.ts";
 import type { DecodedRecord } from "./message_decoder.ts";
 import { Needle, PIECE_BYTES } from "./needle.ts";
-import { fetchBatches, sizeOf } from "./records.ts";
+import { fetchBatches, hasKey, sizeOf } from "./records.ts";
 import { placesOf } from "./topics.ts";
 import { topicFor } from "./request_context.ts";
 import type { RequestContext } from "./request_context.ts";
@@ -30,6 +30,7 @@ const STEP_GROWTH_MAX = 8;
 /** The overhead charged per record. */
 const RECORD_BYTES = 64;
 const NOTES_MAX = 5;
+const MORE_NOTES = "more was left out than these warnings name";
 
 /** One partition's search state. `hits` are in read order, and `unread` follows them. */
 interface PartitionCursor {
@@ -52,14 +53,15 @@ interface Scope {
   readonly topic: TopicImage;
   readonly ranges: SearchRange[];
   readonly ends: Found["ends"];
+  readonly skipped: number[];
   readonly notes: string[];
 }
 
 export async function findMessages(context: RequestContext, query: MessageQuery): Promise<Found> {
-  const { ends, notes, ranges, topic } = await searchScope(context, query);
+  const { ends, notes, ranges, skipped, topic } = await searchScope(context, query);
   const search = new Search(context, topic, query);
   for (const note of notes) search.note(note);
-  return { ...(await search.run(ranges)), ends };
+  return { ...(await search.run(ranges)), topicId: topic.id, ends, skipped };
 }
 
 /** Checks that the user may read the topic. */
@@ -72,20 +74,34 @@ export async function searchScope(context: RequestContext, query: MessageQuery):
   const timed = isByTime ? await offsetsOf(context, places, query.at) : starts;
   const rest = query.rest === null ? null : new Map(query.rest.map((one) => [one.partition, one]));
   const notes: string[] = [];
+  const skipped: number[] = [];
   const ends = topic.partitions.map((_, partition) => query.after?.[partition] ?? null);
   const ranges = places.flatMap(({ partition }, at): SearchRange[] => {
+    if (rest?.has(partition) === false) return [];
     const [start, end, found] = [starts[at], latest[at], timed[at]];
     if (start === null || end === null || found === null) {
-      notes.push(`partition ${partition} is skipped: no leader responds`);
+      skipped.push(partition);
       return [];
     }
     const from = ends[partition] ?? (query.start === "offset" ? query.at : found < 0 ? end : found);
+    const isContinued = rest !== null || ends[partition] !== null;
     ends[partition] = end;
-    const one = rest === null ? { partition, from, to: end, time: null, step: FIRST_STEP } : rest.get(partition);
-    // Retention may have deleted records since the previous call.
-    return one === undefined ? [] : [{ ...one, from: Math.max(one.from, start), to: Math.min(one.to, end) }];
+    const range = rest?.get(partition) ?? { partition, from, to: end, time: null, step: FIRST_STEP };
+    const kept = Math.min(start, range.to);
+    if (isContinued && range.from < kept) {
+      notes.push(`partition ${partition}: offsets ${range.from} to ${kept - 1} were deleted before they were read`);
+    }
+    if (isContinued && Math.max(range.from, range.to) > end) {
+      notes.push(`partition ${partition} was truncated: it now ends before offset ${end}`);
+    }
+    return [{ ...range, from: Math.max(range.from, start), to: Math.min(range.to, end) }];
   });
-  return { topic, ranges, ends, notes };
+  return { topic, ranges, ends, skipped, notes };
+}
+
+/** Null if the query is for all keys. */
+export function keyOfQuery({ key }: Pick<MessageQuery, "key">): Uint8Array | null {
+  return typeof key === "string" ? Buffer.from(key, "base64") : null;
 }
 
 /**
@@ -101,6 +117,7 @@ class Search {
   readonly #topic: TopicImage;
   readonly #query: MessageQuery;
   readonly #isBackwards: boolean;
+  readonly #key: Uint8Array | null;
   readonly #needle: Needle;
   readonly #columns: readonly FieldPath[];
   readonly #decoder: MessageDecoder;
@@ -112,6 +129,7 @@ class Search {
     this.#topic = topic;
     this.#query = query;
     this.#isBackwards = query.start === "newest";
+    this.#key = keyOfQuery(query);
     this.#needle = new Needle(query.text);
     this.#columns = (query.columns ?? []).map(parsePath);
     this.#decoder = new MessageDecoder(context, query);
@@ -119,10 +137,10 @@ class Search {
   }
 
   note(line: string): void {
-    if (this.#notes.size < NOTES_MAX) this.#notes.add(line);
+    if (!this.#notes.has(line)) this.#notes.add(this.#notes.size < NOTES_MAX ? line : MORE_NOTES);
   }
 
-  async run(stretches: readonly SearchRange[]): Promise<Omit<Found, "ends">> {
+  async run(stretches: readonly SearchRange[]): Promise<Pick<Found, "rows" | "rest" | "passed" | "notes">> {
     const cursors = stretches.map((unread): PartitionCursor => ({ unread, hits: [] }));
     const call = new Turn(this.#context.clock, CALL_MS);
     const rows: MessageRow[] = [];
@@ -206,7 +224,8 @@ class Search {
   async #scan(stretch: SearchRange, start: number): Promise<Scan> {
     const scan: Scan = { from: start, to: start, bytes: 0, firstTime: null, lastTime: null, hits: [] };
     const { partition } = stretch;
-    const reading = { topic: this.#topic, partition, bytesMax: FETCH_BYTES, committed: this.#query.committed };
+    const only = this.#key && { key: this.#key, to: stretch.to };
+    const reading = { topic: this.#topic, partition, only, bytesMax: FETCH_BYTES, committed: this.#query.committed };
     for (;;) {
       const offset = scan.to;
       const batches = (await fetchBatches(this.#context, { ...reading, offset })).filter(({ to }) => to > offset);
@@ -240,6 +259,7 @@ class Search {
       scan.bytes += bytes;
       scan.firstTime ??= record.timestamp;
       scan.lastTime = record.timestamp;
+      if (!hasKey(record, this.#key)) continue;
       const isAll = this.#query.text === "";
       const shown = isAll || !this.#decoder.hasRegistry ? record : (await this.#decoder.decode(record)).readable;
       const isSmall = Math.max(bytes, shown === record ? 0 : sizeOf(shown)) <= PIECE_BYTES;

@@ -100,6 +100,11 @@ test("an export holds what consume prints, in pieces, and its CSV holds no formu
   ]);
   expect(await bob.refusal("export", { ...QUERY, topic: "odd", format: "raw", columns: [] })).toStartWith("403");
   expect(await bob.refusal("fields", { topic: "odd" })).toStartWith("403");
+  expect(await bob.refusal("messages", { ...QUERY, topic: "odd", committed: true, key: "" })).toStartWith("403");
+  expect(await bob.call("findTopic", { topic: "odd" })).toMatchObject({
+    id: null,
+    problem: expect.stringContaining("not authorized"),
+  });
 });
 
 test("producing again copies bytes, and needs to read the original", async () => {

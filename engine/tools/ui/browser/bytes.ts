@@ -5,6 +5,15 @@ export function bytesOf(base64: string): Uint8Array<ArrayBuffer> {
   return new Uint8Array(letters.length).map((_, at) => letters.charCodeAt(at));
 }
 
+/** Returns null if the text is not base64. */
+export function sizeOfBase64(text: string): number | null {
+  try {
+    return atob(text).length;
+  } catch {
+    return null;
+  }
+}
+
 export function base64Of(text: string): string {
   return btoa(Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join(""));
 }

@@ -4,12 +4,13 @@ import { form, openDialog } from "./dialogs.ts";
 import { h, show } from "./dom.ts";
 import { count, counted, size } from "./format.ts";
 import { button, failure, field, notice, select, withCommands } from "./parts.ts";
+import { isFiltered } from "./search_form.ts";
+import { offsetsIn, skipNotes, warnings } from "./search_notes.ts";
 import { call } from "./server.ts";
 
 /** The browser holds the file until it is saved. */
 const MESSAGES_MAX = 100_000;
 const BYTES_MAX = 256 * 1024 * 1024;
-const NOTES_MAX = 5;
 /** Without it, Excel reads a CSV file in the system's code page. */
 const BYTE_ORDER_MARK = "\ufeff";
 const IMPORT_HINT =
@@ -19,13 +20,16 @@ const ABORTED_HINT =
 
 export interface Listing {
   readonly query: MessageQuery;
+  /** The topic that the rows are from, or null if there are none yet. */
+  readonly topicId: string | null;
   readonly rows: readonly MessageRow[];
   readonly columns: readonly string[];
-  /** Whether the rows are a sample, with matches between them that are not listed. */
+  /** Whether the rows may be a sample, with matches between them that are not listed. */
   readonly isSample: boolean;
 }
 
 interface Export {
+  topicId: string | null;
   readonly pieces: Blob[];
   readonly notes: Set<string>;
   messages: number;
@@ -35,9 +39,9 @@ interface Export {
   left: number | null;
 }
 
-export function exportDialog({ columns, isSample, query, rows }: Listing, hasRegistry: boolean): void {
+export function exportDialog({ columns, isSample, query, rows, topicId }: Listing, hasRegistry: boolean): void {
   const scope = select([
-    ["all", query.text === "" ? "All messages of the search" : "All matches of the search"],
+    ["all", isFiltered(query) ? "All matches of the search" : "All messages of the search"],
     ...(isSample ? [] : [["listed", `The ${counted(rows.length, "message")} listed`] as const]),
   ]);
   const format = select([
@@ -60,7 +64,7 @@ export function exportDialog({ columns, isSample, query, rows }: Listing, hasReg
     );
   const run = async (): Promise<void> => {
     running = new AbortController();
-    const state: Export = { pieces: [], notes: new Set(), messages: 0, bytes: 0, passed: 0, left: null };
+    const state: Export = { topicId, pieces: [], notes: new Set(), messages: 0, bytes: 0, passed: 0, left: null };
     const rest = scope.value === "listed" ? rangesOf(rows) : null;
     const request = { ...query, columns, rest, format: format.value as ExportQuery["format"] };
     try {
@@ -70,6 +74,9 @@ export function exportDialog({ columns, isSample, query, rows }: Listing, hasReg
       if (!running.signal.aborted) state.notes.add((error as Error).message);
     }
     if (!dialog.open || !dialog.isConnected) return;
+    if (rest !== null && state.left === 0 && state.messages < rows.length) {
+      state.notes.add(`The file lacks ${count(rows.length - state.messages)} of the ${count(rows.length)} listed.`);
+    }
     const isWhole = state.left === 0 && state.notes.size === 0;
     const kind = request.format === "decoded" ? "-decoded" : "";
     const name = `${query.topic}${kind}${isWhole ? "" : "-incomplete"}.${request.format === "csv" ? "csv" : "jsonl"}`;
@@ -79,7 +86,7 @@ export function exportDialog({ columns, isSample, query, rows }: Listing, hasReg
       status,
       notice(isWhole ? "good" : "warn", `Saved ${counted(state.messages, "message")} as ${name}.`),
       state.left !== 0 && notice("warn", `The export stopped before the end. ${advice}`),
-      Array.from(state.notes, (note) => notice("warn", note)),
+      warnings(state.notes),
     );
   };
   const limits = `Up to ${count(MESSAGES_MAX)} messages or ${size(BYTES_MAX)}, by partition and oldest first.`;
@@ -111,6 +118,9 @@ async function collect(
   for (let { rest } = query; state.left !== 0 && state.messages < MESSAGES_MAX && state.bytes < BYTES_MAX;) {
     draw(state);
     const found = await call("export", { ...query, rest, rowsMax: MESSAGES_MAX - state.messages }, signal);
+    state.topicId ??= found.topicId;
+    if (found.topicId !== state.topicId) throw new Error("The topic was deleted and created again: search again.");
+    for (const note of [...skipNotes(found.skipped, rest), ...found.notes]) state.notes.add(note);
     const head = state.left === null && found.head !== "" ? BYTE_ORDER_MARK + found.head : "";
     const piece = new Blob([head, found.text]);
     state.pieces.push(piece);
@@ -118,8 +128,7 @@ async function collect(
     state.bytes += piece.size;
     state.passed += found.passed;
     ({ rest } = found);
-    state.left = rest.reduce((sum, { from, to }) => sum + to - from, 0);
-    for (const note of found.notes) if (state.notes.size < NOTES_MAX) state.notes.add(note);
+    state.left = offsetsIn(rest);
   }
 }
 

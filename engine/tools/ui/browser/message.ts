@@ -5,8 +5,10 @@ import { h, show } from "./dom.ts";
 import type { Child } from "./dom.ts";
 import { count, formatName, hexDump, indentedJson, moment, size } from "./format.ts";
 import { foldAll, foldingJson } from "./json_view.ts";
+import { textOfKey } from "./key_text.ts";
+import { addToHistory } from "./layer.ts";
 import { button, failure, loading, notice, table, withCommands } from "./parts.ts";
-import { choose, decodesKeys, wantsCommitted } from "./place.ts";
+import { decodesKeys, urlWith, wantsCommitted } from "./place.ts";
 import { produceDialog } from "./produce.ts";
 import { call } from "./server.ts";
 
@@ -17,8 +19,7 @@ const SUBJECTS_NAMED = 3;
 export function openMessage(topic: string, partition: number, offset: number, produced: () => void): void {
   const content = h("div.stack", { tabIndex: -1, autofocus: true }, loading());
   const dialog = openDialog(`Offset ${offset} of partition ${partition}`, "drawer", content);
-  choose({ open: `${partition}-${offset}` });
-  dialog.onclose = () => choose({ open: "" });
+  addToHistory(dialog, "open", `${partition}-${offset}`);
   dialog.onpointerdown = ({ offsetX, target }) => void (target === dialog && offsetX < 0 && dialog.close());
   const again = (message: WholeMessage): void => {
     dialog.close();
@@ -39,7 +40,12 @@ function partsOf(message: WholeMessage, name: string, again: () => void): Child 
   const headerText = (coded: string | null) =>
     coded === null ? "null" : (printableText(bytesOf(coded)) ?? hexDump(bytesOf(coded)));
   return [
-    h("div.row.apart", {}, h("p.faint", {}, `${moment(time)} · timestamp ${time}`), button("Produce again", again)),
+    h(
+      "div.row.apart",
+      {},
+      h("p.faint", {}, `${moment(time)} · timestamp ${time}`),
+      h("div.row", {}, key !== null && keyLink(key), button("Produce again", again)),
+    ),
     payload("Key", key, keyDecoding, `${name}.key`),
     payload("Value", value, valueDecoding, `${name}.value`),
     h("h3", {}, "Headers", headerCount > headers.length && ` (${count(headers.length)} of ${count(headerCount)})`),
@@ -52,6 +58,14 @@ function partsOf(message: WholeMessage, name: string, again: () => void): Child 
       "None.",
     ),
   ];
+}
+
+/** Leaves out the partition, because another partitioner or partition count has placed the key elsewhere. */
+function keyLink(base64: string): Child {
+  const key = textOfKey(base64);
+  if (key === null) return null;
+  const href = urlWith({ key, start: "", at: "", partition: "", text: "", open: "" });
+  return h("a.name", { href }, "All messages with this key");
 }
 
 function payload(title: string, coded: string | null, decoding: Decoding | undefined, fileName: string): Child {

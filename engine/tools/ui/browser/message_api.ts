@@ -2,6 +2,8 @@ import type { ListQuery, Listed, Nothing } from "./list_api.ts";
 
 /** The calls for messages and their schemas. */
 export interface MessageApi {
+  /** Gives the id, or why there is none. A topic that is created again has another id. */
+  findTopic(request: { topic: string }): { id: string | null; problem: string | null };
   messages(request: MessageQuery): Found;
   message(
     request: { topic: string; partition: number; offset: number; committed?: boolean | null } & KeyChoice,
@@ -40,6 +42,8 @@ export interface MessageQuery extends KeyChoice {
   /** "newest" reads backwards, the others forwards. */
   readonly start: "newest" | "oldest" | "offset" | "time";
   readonly at: number;
+  /** Only the messages with exactly this key, in base64. */
+  readonly key?: string | null;
   readonly text: string;
   readonly committed: boolean;
   readonly rowsMax: number;
@@ -52,6 +56,7 @@ export interface MessageQuery extends KeyChoice {
 }
 
 export interface TopicFields {
+  readonly topicId: string;
   /** The field paths of the newest messages. Those whose values differ come first. */
   readonly fields: readonly string[];
   /** The columns for a user who has chosen none. */
@@ -64,7 +69,7 @@ export interface ExportQuery extends Omit<MessageQuery, "after" | "columns"> {
   readonly columns: readonly string[];
 }
 
-export interface Exported extends Pick<Found, "rest" | "passed" | "notes"> {
+export interface Exported extends Omit<Found, "rows" | "ends"> {
   /** What the file starts with. */
   readonly head: string;
   readonly text: string;
@@ -72,13 +77,16 @@ export interface Exported extends Pick<Found, "rest" | "passed" | "notes"> {
 }
 
 export interface Found {
+  readonly topicId: string;
   readonly rows: readonly MessageRow[];
   readonly rest: readonly SearchRange[];
   /** The number of offsets by which this call advanced the search. */
   readonly passed: number;
   /** End offsets, indexed by partition. */
   readonly ends: readonly (number | null)[];
-  /** Warnings about data that could not be read. */
+  /** The partitions that are left out, also of `rest`, because no leader responds. */
+  readonly skipped: readonly number[];
+  /** Warnings about other data that could not be read. */
   readonly notes: readonly string[];
 }
 

@@ -1,254 +1,203 @@
-import type { Excerpt, Found, MessageQuery, MessageRow } from "./message_api.ts";
-import { PLAIN_COLUMNS, columnsDialog, columnsOf } from "./columns.ts";
+import type { MessageQuery } from "./message_api.ts";
+import { PLAIN_COLUMNS, chooseColumns, columnsDialog, columnsOf, fieldsOf } from "./columns.ts";
 import { h, show } from "./dom.ts";
 import type { Child } from "./dom.ts";
 import { exportDialog } from "./export.ts";
-import { count, counted, moment, size } from "./format.ts";
+import { count, counted } from "./format.ts";
 import { openMessage } from "./message.ts";
-import { button, failure, field, notice, select, table, timeField, timeInput, toggle } from "./parts.ts";
-import type { Column } from "./parts.ts";
-import { choose, chosen, decodesKeys, wantsCommitted } from "./place.ts";
+import { messageTable } from "./message_table.ts";
+import { button, failure, notice } from "./parts.ts";
+import { choose, chosen } from "./place.ts";
+import { PAGE_ROWS, chosenQuery, isFiltered, searchForm } from "./search_form.ts";
+import { warnings } from "./search_notes.ts";
 import { call, rest } from "./server.ts";
 import type { View } from "./server.ts";
+import { Pages, Tail } from "./walks.ts";
 
-const PAGE_ROWS = 50;
-const ROWS_MAX = 500;
 const FOLLOW_MS = 1_000;
-const STARTS = { newest: "Newest", live: "Live", oldest: "Oldest", offset: "Offset", time: "Time" };
+const RECREATED = "The topic was deleted and created again. These are the messages of the new one.";
 
-/** The progress of one search. */
-interface Walk {
+interface Search {
   readonly query: MessageQuery;
-  readonly notes: Set<string>;
+  readonly walk: Pages | Tail;
+  readonly isOfNewTopic: boolean;
   /** Null until the remembered or suggested columns are known. */
   columns: readonly string[] | null;
-  rows: readonly MessageRow[];
-  passed: number;
-  last: Found | null;
+  /** Null before the first response. */
+  topicId: string | null;
+  isRunning: boolean;
+  trouble: Child;
 }
 
-/** Lists a topic's messages. Each search request is time-limited, so this class repeats it until a page is full. */
+/** Lists a topic's messages. */
 export class Messages {
   readonly content: Child;
   readonly #view: View;
   readonly #topic: string;
   readonly #results = h("div.stack.messages");
   #running = new AbortController();
+  #search: Search | null = null;
+  #isMissing = false;
 
   constructor(view: View, topic: string) {
     this.#view = view;
     this.#topic = topic;
-    this.content = [this.#form(), this.#results];
-    view.signal.addEventListener("abort", () => this.#running.abort());
+    this.content = [searchForm(view.node.hasRegistry, () => this.search()), this.#results];
     this.search();
-    const [partition, offset] = chosen("open").split("-").map(Number);
-    if (offset !== undefined) openMessage(topic, partition, offset, () => this.search());
+    const open = /^(\d{1,9})-(\d{1,15})$/.exec(chosen("open"));
+    if (open !== null) openMessage(topic, Number(open[1]), Number(open[2]), () => this.search());
   }
 
-  search(): void {
-    const query: MessageQuery = {
-      topic: this.#topic,
-      partition: chosen("partition") === "" ? null : Number(chosen("partition")),
-      start: (["oldest", "offset", "time"] as const).find((each) => each === chosen("start")) ?? "newest",
-      at: Number(chosen("at")),
-      text: chosen("text"),
-      committed: wantsCommitted(),
-      decodesKeys: decodesKeys(),
-      rowsMax: PAGE_ROWS,
-      rest: null,
-      after: null,
-    };
-    void this.#go({ query, notes: new Set(), columns: null, rows: [], passed: 0, last: null });
-  }
-
-  #form(): Child {
-    const start = select(Object.entries(STARTS), chosen("start"));
-    const offset = h("input", { type: "number", min: "0", value: start.value === "offset" ? chosen("at") : "0" });
-    const time = timeInput(start.value === "time" ? Number(chosen("at")) : undefined);
-    const partition = h("input", { type: "number", min: "0", placeholder: "all", value: chosen("partition") });
-    const text = h("input", { type: "search", placeholder: "in key, value or headers", value: chosen("text") });
-    const [offsetField, whenField] = [field("Offset", offset), timeField(time)];
-    const arrange = () => {
-      offsetField.hidden = start.value !== "offset";
-      whenField.hidden = start.value !== "time";
-      time.disabled = start.value !== "time"; // a disabled field is not validated
-    };
-    const onsubmit = (event?: Event) => {
-      event?.preventDefault();
-      arrange();
-      if (!time.reportValidity()) return;
-      const at = { offset: offset.value, time: String(Date.parse(time.value)) }[start.value] ?? "";
-      choose({ start: start.value, at, partition: partition.value, text: text.value });
-      this.search();
-    };
-    start.onchange = onsubmit;
-    arrange();
-    return h(
-      "form.row.query",
-      { onsubmit },
-      field("From", start),
-      offsetField,
-      whenField,
-      field("Partition", partition),
-      field("Text", text),
-      toggle("Include uncommitted", "uncommitted", onsubmit),
-      this.#view.node.hasRegistry && toggle("Decode keys", "keys", onsubmit),
-      h("button", {}, "Search"),
-    );
-  }
-
-  async #go(walk: Walk): Promise<void> {
+  search(isOfNewTopic = false): void {
     this.#running.abort();
-    const running = (this.#running = new AbortController());
-    let trouble: Child = null;
     try {
-      this.#draw(walk, true);
-      walk.columns ??= await columnsOf(this.#topic, running.signal);
-      await (chosen("start") === "live" ? this.#follow(walk, running.signal) : this.#fill(walk, running.signal));
+      const query = chosenQuery(this.#topic);
+      const walk = chosen("start") === "live" ? new Tail() : new Pages();
+      this.#search = { query, walk, isOfNewTopic, columns: null, topicId: null, isRunning: false, trouble: null };
+      void this.#run(this.#search);
     } catch (error) {
-      if (!running.signal.aborted) trouble = failure(error);
-    }
-    if (running === this.#running && !this.#view.signal.aborted) this.#draw(walk, false, trouble);
-  }
-
-  async #step(walk: Walk, place: Partial<MessageQuery>, signal: AbortSignal): Promise<Found> {
-    const found = await call("messages", { ...walk.query, columns: fieldsOf(walk), ...place }, signal);
-    walk.last = found;
-    walk.passed += found.passed;
-    for (const note of found.notes) walk.notes.add(note);
-    return found;
-  }
-
-  async #fill(walk: Walk, signal: AbortSignal): Promise<void> {
-    for (let wanted = PAGE_ROWS; wanted > 0 && walk.last?.rest.length !== 0;) {
-      this.#draw(walk, true);
-      const { rows } = await this.#step(walk, { rest: walk.last?.rest ?? null, rowsMax: wanted }, signal);
-      walk.rows = [...walk.rows, ...rows].slice(-ROWS_MAX);
-      wanted -= rows.length;
+      this.#search = null;
+      this.#results.ariaBusy = "false";
+      show(this.#results, failure(error));
     }
   }
 
-  async #follow(walk: Walk, signal: AbortSignal): Promise<never> {
-    for (this.#draw(walk, true); ; await rest(FOLLOW_MS)) {
-      const after = walk.last?.ends ?? null;
-      let found = await this.#step(walk, { after }, signal);
-      const { ends } = found;
-      // With many partitions, a call may use up its time just finding their timestamp order.
-      while (found.rows.length === 0 && found.rest.some(({ time }) => time === null)) {
-        found = await this.#step(walk, { rest: found.rest }, signal);
-      }
-      walk.last = { ...found, ends };
-      if (after !== null && found.rest.length > 0) walk.notes.add("Messages are arriving too fast: showing a sample.");
-      walk.rows = [...found.rows, ...walk.rows].slice(0, 2 * PAGE_ROWS);
-      this.#draw(walk, true);
+  /**
+   * Takes the topic's current id, or null if there is none, and starts over if the name belongs to a new topic.
+   * A paused view finds that out when it is resumed.
+   */
+  noteTopic(id: string | null): void {
+    const search = this.#search;
+    const wasMissing = this.#isMissing;
+    this.#isMissing = id === null;
+    if (id === null || search === null || search.topicId === id) return;
+    if (search.topicId === null) return void (wasMissing && this.search());
+    if (search.walk instanceof Tail && !search.isRunning) return;
+    choose({ columns: "" });
+    this.search(true);
+  }
+
+  /** A live view outlasts errors, so that it continues after a restart or a change of leader. */
+  async #run(search: Search): Promise<void> {
+    this.#running.abort();
+    this.#running = new AbortController();
+    const signal = AbortSignal.any([this.#running.signal, this.#view.signal]);
+    search.isRunning = true;
+    search.trouble = null;
+    this.#draw(search);
+    while (!signal.aborted) {
+      const isResting = await this.#step(search, signal).catch((error: unknown) => {
+        if (!signal.aborted) search.trouble = failure(error);
+        return true;
+      });
+      if (signal.aborted) return;
+      if (isResting && search.walk instanceof Pages) return this.#stop(search);
+      this.#draw(search);
+      if (isResting) await rest(FOLLOW_MS);
     }
   }
 
-  #draw(walk: Walk, isRunning: boolean, trouble: Child = null): void {
-    const {
-      last,
-      notes,
-      passed,
-      query: { text },
-      rows,
-    } = walk;
-    const isLive = chosen("start") === "live";
-    const left = last?.rest.reduce((sum, { from, to }) => sum + to - from, 0) ?? 0;
-    const hasMore = last === null || left > 0;
-    const searched = text === "" || isLive ? "" : ` · ${count(passed)} of ${count(passed + left)} searched`;
-    const open = ({ offset, partition }: MessageRow) =>
-      button(
-        String(offset),
-        () => openMessage(this.#topic, partition, offset, () => this.search()),
-        "bare name covers",
-      );
-    const control = () =>
+  #stop(search: Search): void {
+    this.#running.abort();
+    search.isRunning = false;
+    this.#draw(search);
+  }
+
+  async #step(search: Search, signal: AbortSignal): Promise<boolean> {
+    const { query, walk } = search;
+    search.columns ??= await columnsOf(this.#topic, signal);
+    const found = await call("messages", { ...query, columns: fieldsOf(search.columns), ...walk.next }, signal);
+    signal.throwIfAborted();
+    this.noteTopic(found.topicId);
+    search.topicId = found.topicId;
+    search.trouble = null;
+    return walk.take(found);
+  }
+
+  #draw(search: Search): void {
+    const { isRunning, query, topicId, trouble, walk } = search;
+    const { rows } = walk;
+    const isLive = walk instanceof Tail;
+    const columns = search.columns ?? PLAIN_COLUMNS;
+    const listing = { query, topicId, rows, columns, isSample: isLive };
+    const again = (): void => this.search();
+    const control = (): Child =>
       isRunning
-        ? button(isLive ? "Pause" : "Stop", () => this.#running.abort())
-        : (isLive || hasMore) && button(isLive ? "Resume" : "More", () => this.#go(walk));
-    const columns = walk.columns ?? PLAIN_COLUMNS;
-    const listing = { query: walk.query, rows, columns, isSample: isLive };
+        ? button(isLive ? "Pause" : "Stop", () => this.#stop(search))
+        : (isLive || walk.left !== 0) && button(isLive ? "Resume" : "More", () => this.#run(search));
     this.#results.ariaBusy = String(isRunning && !isLive);
     show(
       this.#results,
-      h(
-        "div.stack",
-        {},
-        trouble,
-        Array.from(notes, (note) => notice("warn", note)),
-      ),
+      h("div.stack", {}, trouble, this.#notices(search)),
       h(
         "div.row",
         {},
-        h(
-          isRunning && !isLive ? "span.loading" : "span.faint",
-          { role: "status" },
-          counted(rows.length, "message") + searched,
-        ),
-        h("progress", { max: passed + left || 1, value: passed, hidden: !isRunning || searched === "" }),
-        h("span.grows", {}, (isLive || text !== "") && control()),
+        progressOf(search),
+        h("span.grows", {}, (isLive || isFiltered(query) || rows.length < PAGE_ROWS) && control()),
         h(
           "div.row",
           {},
-          button("Columns", () => columnsDialog(this.#topic, columns, () => this.search())),
+          button("Columns", () => columnsDialog(this.#topic, columns, again)),
           button("Export", () => exportDialog(listing, this.#view.node.hasRegistry)),
         ),
       ),
-      table<MessageRow>(
-        [
-          { title: "Offset", look: "offset", cell: open },
-          { title: "Partition", look: "partition", cell: (row) => row.partition },
-          { title: "Time", look: "time", cell: (row) => moment(row.time) },
-          ...contentColumns(walk),
-          { title: "Size", look: "number wide", cell: (row) => size(row.bytes) },
-        ],
-        rows,
-        isRunning ? "Looking for messages …" : "No messages found.",
+      messageTable(columns, rows, emptyText(search), (row) =>
+        openMessage(this.#topic, row.partition, row.offset, again),
       ),
-      !isLive && rows.length >= PAGE_ROWS && h("div.row.end", {}, control()),
+      !isLive && rows.length >= PAGE_ROWS && h("div.row.end", {}, droppedNotice(walk, again), control()),
     );
+  }
+
+  #notices({ columns, isOfNewTopic, topicId, walk }: Search): Child {
+    const fields = fieldsOf(columns ?? []);
+    const isBlank = walk.rows.every(({ cells = [] }) => cells.every((cell) => cell === null));
+    const reset = (): void => {
+      chooseColumns(topicId!, []);
+      this.search();
+    };
+    return [
+      isOfNewTopic && notice("warn", RECREATED),
+      warnings(walk.notes),
+      walk instanceof Pages && droppedNotice(walk, () => this.search()),
+      fields.length > 0 &&
+        walk.rows.length > 0 &&
+        isBlank &&
+        notice(
+          "quiet",
+          `No listed message has ${fields.join(" or ")}. `,
+          button("Use the default columns", reset, "bare name"),
+        ),
+    ];
   }
 }
 
-/** The columns that the broker has to extract. Every row has its key and value anyway. */
-function fieldsOf({ columns }: Walk): string[] {
-  return (columns ?? []).filter((path) => !PLAIN_COLUMNS.includes(path));
+function droppedNotice({ dropped }: Pages, restart: () => void): Child {
+  const text = `The first ${count(dropped)} are no longer listed. `;
+  return dropped > 0 && notice("quiet", text, button("Back to the start", restart, "bare name"));
 }
 
-function contentColumns(walk: Walk): Column<MessageRow>[] {
-  const [paths, fields] = [walk.columns ?? PLAIN_COLUMNS, fieldsOf(walk)];
-  return paths.map((path, at) => {
-    const look = `${at === paths.length - 1 ? "value" : "key"}${fields.includes(path) ? " named" : ""}`;
-    if (path === "key") return { title: "Key", look, cell: (row) => excerpt(row.key) };
-    if (path === "value") return { title: "Value", look, cell: (row) => excerpt(row.value) };
-    const cell = (row: MessageRow): Child => {
-      const found = row.cells?.[fields.indexOf(path)] ?? null;
-      // Without it, a value that cannot be decoded would look like one that lacks the field.
-      const problem = (path.startsWith("key") ? row.key : path.startsWith("header") ? null : row.value)?.problem;
-      if (found === null && problem === undefined) return null;
-      return [h("small.faint", {}, `${path} `), found === null ? notDecoded(problem!) : excerpt(found)];
-    };
-    return { title: path, look, cell };
-  });
+function progressOf({ isRunning, query, trouble, walk }: Search): Child {
+  const left = walk.left ?? 0;
+  const listed = walk.left === null ? "" : counted(walk.rows.length, "message");
+  if (walk instanceof Tail) {
+    const state = !isRunning ? "paused" : trouble !== null ? "not up to date, trying again" : "";
+    const parts = [listed, walk.dropped > 0 && "the newest", left > 0 && `${count(left)} to catch up with`, state];
+    return h("span.faint", { role: "status" }, parts.filter(Boolean).join(" · "));
+  }
+  const { passed } = walk;
+  const isCounted = isFiltered(query) && walk.left !== null;
+  const searched = isCounted && ` · ${count(passed)} of ${count(passed + left)} searched`;
+  return [
+    h(isRunning ? "span.loading" : "span.faint", { role: "status" }, listed, searched),
+    h("progress", { max: passed + left || 1, value: passed, hidden: !isRunning || !isCounted }),
+  ];
 }
 
-function notDecoded(problem: string): Child {
-  return h("span.badge.warn", { title: problem }, "not decoded");
-}
-
-function excerpt(part: Excerpt | null): Child {
-  if (part === null) return h("i.faint", {}, "null");
-  const { hit, isHex, problem, text } = part;
-  if (problem !== undefined) return [notDecoded(problem), " ", h("code.faint", {}, text)];
-  if (isHex) return h("code.faint", {}, text);
-  const marked =
-    hit === undefined
-      ? withFaintNames(text)
-      : [text.slice(0, hit.from), h("mark", {}, text.slice(hit.from, hit.to)), text.slice(hit.to)];
-  return h("code", { dir: "auto" }, marked);
-}
-
-/** Dims JSON keys so that the values stand out. */
-function withFaintNames(text: string): Child {
-  return text.split(/([{,]\s*"[^"]*":)/).map((part, at) => (at % 2 === 0 ? part : h("span.faint", {}, part)));
+/** Only a search that has read everything knows that there is nothing. */
+function emptyText({ isRunning, query, trouble, walk }: Search): string {
+  if (trouble !== null) return "The messages could not be read.";
+  if (isRunning) return "Looking for messages …";
+  if (walk.left !== 0 || [...walk.notes].length > 0) return "No messages found in the part that was read.";
+  if (typeof query.key !== "string") return "No messages found.";
+  return `No messages found. The key “${chosen("key")}” is compared byte for byte, without decoding.`;
 }

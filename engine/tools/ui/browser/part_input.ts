@@ -1,8 +1,9 @@
 import type { Decoded, Decoding, Encoding, SubjectCheck } from "./message_api.ts";
-import { base64Of, bytesOf, printableText } from "./bytes.ts";
+import { base64Of, bytesOf, printableText, sizeOfBase64 } from "./bytes.ts";
 import { h, show } from "./dom.ts";
 import type { Child } from "./dom.ts";
-import { indentedJson } from "./format.ts";
+import { INT32_MAX, NAME_BYTES_MAX, shortText, wholeNumber } from "./form_values.ts";
+import { counted, indentedJson } from "./format.ts";
 import { field, notice, select, withCommands } from "./parts.ts";
 import { knownSession } from "./server.ts";
 
@@ -34,6 +35,8 @@ export class PartInput {
   #current: string;
   /** A text field reports every line break as LF, whatever it was given. */
   #lineBreak: string;
+  /** A change of format converts the original, but says how to read what the user has typed or pasted. */
+  #isTyped = false;
   #topicSubject: string;
   /** Null while the registry is being asked. */
   #check: SubjectCheck | null = { exists: false };
@@ -84,7 +87,10 @@ export class PartInput {
       field(`${title} Protobuf message`, this.#message),
     );
     this.#format.onchange = () => this.#changeFormat();
-    this.input.addEventListener("input", () => this.#draw());
+    this.input.addEventListener("input", () => {
+      this.#isTyped = true;
+      this.#draw();
+    });
     const fields = [field(title, this.input), field(`${title} format`, this.#format)];
     this.content = [h(isMultiline ? "div.stack" : "div.row.even", {}, fields), this.#schemaFields, this.#notes];
     this.#initial = this.#state;
@@ -105,14 +111,19 @@ export class PartInput {
     return this.input.value.replaceAll("\n", this.#lineBreak);
   }
 
-  /** Throws an Error if the part is to be sent and has no format. */
+  /** Throws an Error if the part is to be sent and has no format, or if a field is not valid. */
   get encoding(): Encoding | null {
     if (this.#current === UNDECIDED && !this.#isNull)
       throw new Error(`Choose the ${this.#title.toLowerCase()} format.`);
     if (this.#current === "text" || this.#current === UNDECIDED) return null;
     const kind = this.#format.value as Encoding["kind"];
-    const version = kind === "subject" ? Number(this.#version.value) || null : null;
-    return { kind, subject: this.#subject.value, version, message: this.#message.value.trim() };
+    const typed = kind === "subject" ? this.#version.value : "";
+    return {
+      kind,
+      subject: shortText(`${this.#title} subject`, this.#subject.value, NAME_BYTES_MAX),
+      version: typed === "" ? null : wholeNumber(`${this.#title} version`, typed, 1, INT32_MAX),
+      message: shortText(`${this.#title} Protobuf message`, this.#message.value.trim(), NAME_BYTES_MAX),
+    };
   }
 
   /** Why the part may not suit the consumers of the topic. */
@@ -146,7 +157,7 @@ export class PartInput {
 
   #changeFormat(): void {
     const [from, to] = [this.#current, this.#format.value];
-    if (from !== UNDECIDED && (from === "base64") !== (to === "base64")) {
+    if (!this.#isTyped && from !== UNDECIDED && (from === "base64") !== (to === "base64")) {
       const converted = to === "base64" ? base64Of(this.text) : editableTextOf(this.input.value);
       if (converted === null || (this.input instanceof HTMLInputElement && converted.includes("\n"))) {
         this.#format.value = from;
@@ -165,11 +176,14 @@ export class PartInput {
     const dropped = this.isEdited && !this.#isNull ? this.#decoded?.schema.unknownFields : undefined;
     const loss = dropped && `This edit drops the fields that are not in the schema: ${dropped.join(", ")}.`;
     const lines = [refusal, loss, this.warning].filter((line) => typeof line === "string");
+    const isBase64 = this.#current === "base64" && !this.#isNull && this.text !== "";
+    const size = isBase64 ? sizeOfBase64(this.text) : null;
     show(
       this.#notes,
+      isBase64 && h("p.faint", {}, size === null ? "This is not valid base64." : `Base64 of ${counted(size, "byte")}.`),
       lines.map((line) => notice("warn", withCommands(line))),
     );
-    this.#notes.hidden = lines.length === 0;
+    this.#notes.hidden = lines.length === 0 && !isBase64;
   }
 
   get #isNull(): boolean {

@@ -1,3 +1,5 @@
+const choices = new EventTarget();
+
 /** The URL holds the view state, as in `#/topics/orders/messages?text=x`, so views can be bookmarked and shared. */
 export function path(): string[] {
   try {
@@ -27,8 +29,25 @@ export function decodesKeys(): boolean {
   return chosen("keys") !== "";
 }
 
+/** The URL of a view, with those of the parameters that are not empty. */
+export function linkWith(parts: readonly string[], values: Readonly<Record<string, string>>): string {
+  const pairs = Object.entries(values).filter(([, text]) => text !== "");
+  return linkTo(...parts) + (pairs.length > 0 ? `?${new URLSearchParams(pairs)}` : "");
+}
+
+/** The current URL, with these parameters replaced. */
+export function urlWith(values: Readonly<Record<string, string>>): string {
+  return linkWith(path(), { ...Object.fromEntries(query()), ...values });
+}
+
 /** Updates the URL without rendering the view or adding a history entry. */
-export function choose(values: Readonly<Record<string, string>>): void {
-  const pairs = Object.entries({ ...Object.fromEntries(query()), ...values }).filter(([, text]) => text !== "");
-  history.replaceState(null, "", linkTo(...path()) + (pairs.length > 0 ? `?${new URLSearchParams(pairs)}` : ""));
+export function choose(values: Readonly<Record<string, string>>, state: unknown = null): void {
+  const url = urlWith(values);
+  if (url === location.hash) return;
+  history.replaceState(state, "", url);
+  choices.dispatchEvent(new Event("choice"));
+}
+
+export function onChoice(listener: () => void, signal?: AbortSignal): void {
+  choices.addEventListener("choice", listener, signal && { signal });
 }

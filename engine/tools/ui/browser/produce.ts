@@ -3,11 +3,17 @@ import { bytesOf, printableText } from "./bytes.ts";
 import { changeDialog } from "./dialogs.ts";
 import { h, show } from "./dom.ts";
 import type { Child } from "./dom.ts";
+import { NAME_BYTES_MAX, shortText } from "./form_values.ts";
+import { count } from "./format.ts";
 import { parseHeaders } from "./headers_text.ts";
 import { PartInput } from "./part_input.ts";
 import { failure, field, table } from "./parts.ts";
 import { ProduceTarget } from "./produce_target.ts";
 import { call } from "./server.ts";
+import { ifUnanswered } from "./unanswered.ts";
+
+const HEADERS_MAX = 1_000;
+const DOUBT = "It may have been written: look at the topic before you send it again.";
 
 /** A message to produce again. */
 export interface Source extends WholeMessage {
@@ -50,12 +56,13 @@ export function produceDialog(topic: string, done: () => void, source: Source | 
       ...place,
       key: keeps.includes("key") ? null : key.text || null,
       value: keeps.includes("value") || isNull.checked ? null : value.text,
-      headers: keeps.includes("headers") ? [] : parseHeaders(headers.value),
+      headers: keeps.includes("headers") ? [] : checked(parseHeaders(headers.value)),
       keyEncoding: key.encoding,
       valueEncoding: value.encoding,
       original: source && { topic, partition: source.partition, offset: source.offset, time: source.time, keeps },
-    });
-    done();
+    })
+      .catch(ifUnanswered(DOUBT))
+      .finally(done);
     const other = place.topic === topic ? "" : ` of ${place.topic}`;
     return `Written to partition ${written.partition}${other} at offset ${written.offset}.`;
   };
@@ -73,6 +80,12 @@ export function produceDialog(topic: string, done: () => void, source: Source | 
     h("button.primary", {}, "Send"),
     send,
   );
+}
+
+function checked(headers: NewMessage["headers"]): NewMessage["headers"] {
+  if (headers.length > HEADERS_MAX) throw new Error(`Headers must have at most ${count(HEADERS_MAX)} entries.`);
+  for (const { key } of headers) shortText("A name in Headers", key, NAME_BYTES_MAX);
+  return headers;
 }
 
 function headersText(headers: WholeMessage["headers"]): string {

@@ -1,11 +1,13 @@
 import type { NewMessage } from "./message_api.ts";
 import { h } from "./dom.ts";
 import type { Child } from "./dom.ts";
+import { partitionNumber, shortText } from "./form_values.ts";
 import type { PartInput } from "./part_input.ts";
 import { field, select } from "./parts.ts";
 import { call, knownSession } from "./server.ts";
 
 const TYPING_MS = 300;
+const TOPIC_BYTES_MAX = 249;
 const PARTITIONER_HINT =
   "Use the partitioner of the topic's producers. Otherwise the key goes to another partition, " +
   "where a tombstone deletes nothing. Many Python, Go and JavaScript clients are built on librdkafka.";
@@ -64,8 +66,9 @@ export class ProduceTarget {
       throw new Error("Nothing was sent: read the warning first.");
     }
     this.#arrange();
-    const partition = this.#partition.value === "" ? null : Number(this.#partition.value);
-    return { topic: this.#topic.value, partition, partitioner: this.#partitioner.value as "murmur2" | "crc32" };
+    const partition = partitionNumber(this.#partition.value);
+    const topic = shortText("Topic", this.#topic.value, TOPIC_BYTES_MAX);
+    return { topic, partition, partitioner: this.#partitioner.value as "murmur2" | "crc32" };
   }
 
   /** The original's partition is right only for the same key among as many partitions. */

@@ -2,10 +2,14 @@ import type { PurgePlan, PurgeRange } from "./message_api.ts";
 import { changeDialog } from "./dialogs.ts";
 import { h, show } from "./dom.ts";
 import type { Child } from "./dom.ts";
+import { partitionNumber } from "./form_values.ts";
 import { count, counted } from "./format.ts";
 import { failure, field, loading, notice, table } from "./parts.ts";
 import { chosen } from "./place.ts";
 import { call } from "./server.ts";
+import { ifUnanswered } from "./unanswered.ts";
+
+const DOUBT = "The messages may have been purged. It is safe to try again.";
 
 /** Deletes exactly the offsets in the preview, so messages that arrive meanwhile stay. */
 export function purgeDialog(topic: string, done: () => void): void {
@@ -14,13 +18,17 @@ export function purgeDialog(topic: string, done: () => void): void {
   let plan: PurgePlan | null = null;
   let newest = 0;
   const enable = (): void => void (action.disabled = typed.value !== topic || (plan?.ranges.length ?? 0) === 0);
+  const fetchPlan = async (): Promise<PurgePlan> => {
+    // A number field gives other text as an empty value, which would mean all partitions.
+    const text = partition.validity.badInput ? "NaN" : partition.value;
+    return call("planPurge", { topic, partition: partitionNumber(text) });
+  };
   const replan = async (): Promise<void> => {
     const own = ++newest;
     plan = null;
     enable();
     show(preview, loading());
-    const request = { topic, partition: partition.value === "" ? null : Number(partition.value) };
-    const [result] = await Promise.allSettled([call("planPurge", request)]);
+    const [result] = await Promise.allSettled([fetchPlan()]);
     if (own !== newest) return;
     if (result.status === "rejected") return show(preview, failure(result.reason));
     plan = { ...result.value, ranges: result.value.ranges.filter(({ end, start }) => start < end) };
@@ -43,7 +51,9 @@ export function purgeDialog(topic: string, done: () => void): void {
     async () => {
       if (plan === null || typed.value !== topic) throw new Error("Check the preview, and type the topic's name.");
       const { ranges } = plan;
-      await call("purge", { topic, ...plan }).finally(done);
+      await call("purge", { topic, ...plan })
+        .catch(ifUnanswered(DOUBT))
+        .finally(done);
       return `${counted(totalOf(ranges), "message")} purged.`;
     },
   );

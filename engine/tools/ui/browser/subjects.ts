@@ -5,7 +5,7 @@ import type { Child } from "./dom.ts";
 import { UNKNOWN, count, counted, formatName, indentedJson } from "./format.ts";
 import { foldingJson } from "./json_view.ts";
 import { isDiffCoarse, lineDiff } from "./line_diff.ts";
-import { button, failure, field, figures, filterBox, heading, listQuery, live, loading } from "./parts.ts";
+import { button, field, figures, filterBox, heading, listQuery, live } from "./parts.ts";
 import { nameLink, notice, pagedTable, select, table } from "./parts.ts";
 import { choose, chosen, linkTo } from "./place.ts";
 import { call } from "./server.ts";
@@ -40,50 +40,94 @@ export function subjectsView(view: View): Child {
   return [heading("Schemas", null), h("div.row", {}, filterBox("Filter subjects", list.refresh)), list.element];
 }
 
-export function subjectView({ signal }: View, subject: string): Child {
-  const content = h("div.stack");
-  const fetched = (name: string) => call("subject", { subject, version: Number(chosen(name)) || null }, signal);
-  const load = async (): Promise<void> => {
-    const focused = document.activeElement?.ariaLabel;
-    content.replaceChildren(loading());
-    const [result] = await Promise.allSettled([
-      Promise.all([fetched("version"), chosen("from") === "" ? null : fetched("from")]),
-    ]);
-    content.replaceChildren();
-    show(content, result.status === "rejected" ? failure(result.reason) : detailsOf(subject, ...result.value, load));
-    [...content.querySelectorAll("select")].find(({ ariaLabel }) => ariaLabel === focused)?.focus();
-  };
-  void load();
-  return [heading(subject, "Schemas"), content];
+export function subjectView(view: View, subject: string): Child {
+  const details = h("div.stack");
+  let drawn = "";
+  const fetched = (version: number | null) => call("subject", { subject, version }, view.signal);
+  const { element } = live(
+    view,
+    async (refresh) => {
+      const choice = versionChoice();
+      const latest = await fetched(null);
+      const versionOf = (text: string): Promise<SubjectView> | SubjectView | null => {
+        if (text === String(latest.version)) return latest;
+        return latest.versions.map(String).includes(text) ? fetched(Number(text)) : null;
+      };
+      const [shown, other] = await Promise.all([
+        versionOf(chosen("version") || String(latest.version)),
+        versionOf(chosen("from")),
+      ]);
+      const state = JSON.stringify([choice, latest, shown, other]);
+      // Drawing the same again would unfold the schema and close an open picker.
+      if (state === drawn || choice !== versionChoice()) return details;
+      drawn = state;
+      const focused = document.activeElement?.ariaLabel;
+      details.replaceChildren();
+      show(details, detailsOf(subject, { latest, shown, other }, refresh));
+      [...details.querySelectorAll("select")].find(({ ariaLabel }) => ariaLabel === focused)?.focus();
+      return details;
+    },
+    REFRESH_MS,
+  );
+  return [heading(subject, "Schemas"), element];
 }
 
-function detailsOf(subject: string, shown: SubjectView, other: SubjectView | null, reload: () => unknown): Child {
-  const { compatibility, id, references, text, type, version, versions } = shown;
-  const options = versions.toReversed().map((each) => [String(each), `Version ${each}`] as const);
-  const wanted = select(options, String(version));
-  const from = select([["", "Nothing"], ...options], chosen("from"));
-  wanted.onchange = from.onchange = () => {
-    choose({ version: wanted.value, from: from.value });
-    reload();
+function versionChoice(): string {
+  return `${chosen("version")} ${chosen("from")}`;
+}
+
+/** `shown` and `other` are null if the subject lacks the chosen version, and `other` also if none is chosen. */
+interface Versions {
+  readonly latest: SubjectView;
+  readonly shown: SubjectView | null;
+  readonly other: SubjectView | null;
+}
+
+function detailsOf(subject: string, { latest, other, shown }: Versions, reload: () => void): Child {
+  const { compatibility, versions } = latest;
+  const known = versions.toReversed().map(String);
+  const isMissing = (version: string): boolean => version !== "" && !known.includes(version);
+  const picker = (name: string, first: readonly (readonly [string, string])[]): HTMLSelectElement => {
+    const value = chosen(name);
+    const options = known.map((each) => [each, `Version ${each}`] as const);
+    if (isMissing(value)) options.push([value, `Version ${value} (missing)`]);
+    const control = select([...first, ...options], value);
+    control.onchange = () => {
+      choose({ [name]: control.value });
+      reload();
+    };
+    return control;
   };
-  const json = indentedJson(text);
-  const fileName = `${subject}-${version}.${{ AVRO: "avsc", PROTOBUF: "proto" }[type] ?? "json"}`;
-  const linked = ({ subject: name, version: number }: SubjectView["references"][number]): Child =>
-    h("a.name", { href: `${linkTo("schemas", name)}?version=${number}` }, h("bdi", {}, name));
+  const missing = [...new Set([chosen("version"), chosen("from")])].filter(isMissing);
   return [
     figures({
-      Format: formatName(type),
-      "Schema id": id,
+      Format: shown === null ? UNKNOWN : formatName(shown.type),
+      "Schema id": shown?.id ?? UNKNOWN,
       Versions: versions.length,
       Compatibility: h("small", {}, compatibility?.replace("_", " ") ?? UNKNOWN),
     }),
     h(
       "div.row.query",
       {},
-      field("Show", wanted),
-      field("Compare with", from),
-      button("Download", () => download([text], fileName)),
+      field("Show", picker("version", [])),
+      field("Compare with", picker("from", [["", "Nothing"]])),
+      shown !== null && button("Download", () => download([shown.text], fileNameOf(subject, shown))),
     ),
+    missing.map((version) => notice("warn", `The subject has no version ${version}. It may have been deleted.`)),
+    shown !== null && schemaOf(shown, other),
+  ];
+}
+
+function fileNameOf(subject: string, { type, version }: SubjectView): string {
+  return `${subject}-${version}.${{ AVRO: "avsc", PROTOBUF: "proto" }[type] ?? "json"}`;
+}
+
+function schemaOf(shown: SubjectView, other: SubjectView | null): Child {
+  const { references, text } = shown;
+  const json = indentedJson(text);
+  const linked = ({ subject: name, version: number }: SubjectView["references"][number]): Child =>
+    h("a.name", { href: `${linkTo("schemas", name)}?version=${number}` }, h("bdi", {}, name));
+  return [
     other === null
       ? h("pre.card.schema", { tabIndex: 0 }, json === null ? text : foldingJson(json, Infinity))
       : differences(other, shown),

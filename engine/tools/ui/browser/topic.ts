@@ -2,23 +2,29 @@ import type { PartitionRow } from "./api.ts";
 import { Chart } from "./charts.ts";
 import { nodeChip } from "./cluster.ts";
 import { deleteDialog } from "./dialogs.ts";
-import { h } from "./dom.ts";
+import { h, show } from "./dom.ts";
 import type { Child } from "./dom.ts";
 import { count, rate, size } from "./format.ts";
 import { groupList } from "./groups.ts";
 import { Messages } from "./messages.ts";
-import { bar, button, figures, heading, listQuery, live, pagedTable } from "./parts.ts";
-import { linkTo } from "./place.ts";
+import { bar, button, failure, figures, heading, listQuery, live, pagedTable } from "./parts.ts";
+import { chosen, linkTo, linkWith, onChoice } from "./place.ts";
 import { produceDialog } from "./produce.ts";
 import { purgeDialog } from "./purge.ts";
+import { SEARCH_PARAMETERS } from "./search_form.ts";
 import { call } from "./server.ts";
 import type { View } from "./server.ts";
 import { settingList } from "./settings.ts";
 import { topicState } from "./topics.ts";
+import { ifUnanswered } from "./unanswered.ts";
 
 export function topicView(view: View, topic: string, tab = "messages"): Child {
   const [rates, sizes] = [new Chart("Messages in", rate), new Chart("Size", size, 1)];
   const top = live(view, async () => {
+    const { id, problem } = await call("findTopic", { topic }, view.signal);
+    for (const part of [actions, body]) part.hidden = id === null;
+    messages?.noteTopic(id);
+    if (id === null) return failure(problem);
     const row = await call("topic", { topic }, view.signal);
     rates.addNow(row.rate);
     sizes.addNow(row.bytes);
@@ -40,23 +46,39 @@ export function topicView(view: View, topic: string, tab = "messages"): Child {
   ]);
   const remove = () =>
     deleteDialog(topic, "This deletes all messages in the topic. This cannot be undone.", async () => {
-      await call("deleteTopic", { topic });
+      await call("deleteTopic", { topic }).catch(ifUnanswered("The topic may have been deleted."));
       location.hash = linkTo("topics");
     });
   const produce = () => produceDialog(topic, () => messages?.search());
   const purge = () => purgeDialog(topic, () => messages?.search());
-  return [
-    heading(topic, "Topics", button("Delete", remove), button("Purge", purge), button("Produce", produce, "primary")),
-    top.element,
-    h(
-      "nav.tabs",
-      { ariaLabel: "Topic" },
-      Array.from(tabs.keys(), (name) =>
-        h("a", { href: linkTo("topics", topic, name), ariaCurrent: name === tab ? "page" : null }, name),
-      ),
-    ),
+  const actions = h(
+    "div.row",
+    { hidden: true },
+    button("Delete", remove),
+    button("Purge", purge),
+    button("Produce", produce, "primary"),
+  );
+  const body = h(
+    "div.stack",
+    { hidden: true },
+    tabLinks(view, topic, [...tabs.keys()], tab),
     tabs.get(tab)?.() ?? null,
-  ];
+  );
+  return [heading(topic, "Topics", actions), top.element, body];
+}
+
+/** Each link carries the search of the messages, so that it survives a visit to another tab. */
+function tabLinks({ signal }: View, topic: string, names: readonly string[], current: string): Child {
+  const links = h("nav.tabs", { ariaLabel: "Topic" });
+  const draw = (): void => {
+    const search = Object.fromEntries(SEARCH_PARAMETERS.map((name) => [name, chosen(name)]));
+    const link = (name: string): Child =>
+      h("a", { href: linkWith(["topics", topic, name], search), ariaCurrent: name === current ? "page" : null }, name);
+    show(links, names.map(link));
+  };
+  onChoice(draw, signal);
+  draw();
+  return links;
 }
 
 function partitionList(view: View, topic: string): Child {
