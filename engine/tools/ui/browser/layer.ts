@@ -4,7 +4,8 @@ import { choose, chosen, onChoice, urlWith } from "./place.ts";
 /** The state of an entry that only adds a dialog to the entry before it. Any other choice resets it. */
 const LAYER = "layer";
 
-let top: { readonly dialog: HTMLDialogElement; readonly under: string } | null = null;
+/** `under` is the URL of the view as it is now, without the dialog. */
+let top: { readonly dialog: HTMLDialogElement; readonly name: string; under: string } | null = null;
 /** The hash of the current entry, if its dialog is closed and it only repeats the entry before it. */
 let repeated: string | null = null;
 
@@ -16,7 +17,7 @@ export function addToHistory(dialog: HTMLDialogElement, name: string, value: str
     history.pushState(LAYER, "");
   }
   choose({ [name]: value }, LAYER);
-  top = { dialog, under };
+  top = { dialog, name, under };
   // Going back would take a while, and would undo whatever the user does in that time.
   dialog.addEventListener("close", () => {
     if (chosen(name) !== value) return;
@@ -25,7 +26,10 @@ export function addToHistory(dialog: HTMLDialogElement, name: string, value: str
   });
 }
 
-onChoice(() => (repeated = null));
+onChoice(() => {
+  repeated = null;
+  if (top !== null) top.under = urlWith({ [top.name]: "" });
+});
 addEventListener("popstate", () => {
   if (repeated === location.hash) history.back();
   repeated = null;

@@ -62,7 +62,7 @@ function excerpt(part: Excerpt | null): Child {
   return h(
     "code.hit",
     { dir: "auto" },
-    h("span", {}, h("bdi", {}, piece(0, hit.from))),
+    h("span", {}, h("span", {}, piece(0, hit.from))),
     h("mark", {}, piece(hit.from, hit.to)),
     h("span", {}, piece(hit.to)),
   );
