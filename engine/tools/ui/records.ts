@@ -52,7 +52,9 @@ export async function fetchBatches(context: RequestContext, reading: Reading, at
   const client = await context.cluster.broker(topic.partitions[partition].leader);
   const tools = { codecs: context.broker.codecs, crc32c: scans().crc32c, unpackedBytesMax: UNPACKED_BYTES_MAX };
   const options = { ...tools, committedOnly: committed, waitMs: 0, partitionBytes: bytesMax };
-  const mayHaveErasures = erasureIdOf(context.broker.store.image, topic.id) !== null;
+  const { image, nodeId } = context.broker.store;
+  // Another leader may know of a topic's first erasure before this node does.
+  const mayHaveErasures = topic.partitions[partition].leader !== nodeId || erasureIdOf(image, topic.id) !== null;
   const erasures = mayHaveErasures ? await pendingErasures(client, { topic, partition, from: offset }) : null;
   // The index has only committed records.
   const indexed =

@@ -224,10 +224,11 @@ describe.skipIf(CHROMIUM === null)("the page in a browser", () => {
     await go("topics/notes/settings");
     await press("Edit retention.ms");
     await field("Value for topic notes").fill("7200000");
-    await page.getByLabel("I accept this").check();
+    await page.getByLabel("Go ahead anyway").check();
     await press("Save");
     await see("· 2 h");
     await press("Delete");
+    await see("This deletes the topic with 2 messages");
     await field("Type its name").fill("notes");
     await press("Delete permanently");
     await see("notes is deleted");

@@ -36,7 +36,7 @@ describe.skipIf(CHROMIUM === null)("operations in a browser", () => {
   let page: Page;
   const { complaints, field, go, look, press, see, watch } = driverOf(() => ({ page, site }));
   const button = (name: string) => page.getByRole("button", { name, exact: true }).last();
-  const accept = () => page.getByLabel("I accept this").check();
+  const accept = () => page.getByLabel("Go ahead anyway").check();
   const command = (line: string) => printed([...line.split(" "), "-b", site.broker]);
 
   async function open(next: Site): Promise<void> {

@@ -391,6 +391,7 @@ describe.skipIf(CHROMIUM === null)("daily work in a browser", () => {
       await field("Resource").selectOption(type);
       if (name !== null) await field("Name").fill(name);
       await field(operation).check();
+      if (name !== null) await field("Go ahead anyway").check();
       await press("Add");
     };
     await go("acls");
@@ -402,6 +403,7 @@ describe.skipIf(CHROMIUM === null)("daily work in a browser", () => {
     await field("Resource type").selectOption("subject");
     await page.getByText(MARKUP).waitFor({ state: "detached" });
     await press("Remove");
+    await field("Go ahead anyway").check();
     await press("Remove");
     await see("No ACLs.");
     await add("cluster", null, "alter");

@@ -18,7 +18,7 @@ export function settingDialog(resource: Resource, setting: Setting, done: () => 
   const { help, isSensitive, name, source, value } = setting;
   const action = h("button.primary", {}, "Save");
   const accepted = h("input", { type: "checkbox", required: true });
-  const acceptance = h("label.toggle", {}, accepted, "I accept this");
+  const acceptance = h("label.toggle", {}, accepted, "Go ahead anyway");
   let change: SettingChange | null = null;
   const ask = (isRisky: boolean): void => {
     acceptance.hidden = accepted.disabled = !isRisky;

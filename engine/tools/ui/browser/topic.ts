@@ -4,7 +4,7 @@ import { nodeChip } from "./cluster.ts";
 import { deleteDialog } from "./dialogs.ts";
 import { h, show } from "./dom.ts";
 import type { Child } from "./dom.ts";
-import { count, rate, size } from "./format.ts";
+import { count, counted, rate, size } from "./format.ts";
 import { groupList } from "./groups.ts";
 import { Messages } from "./messages.ts";
 import { bar, button, failure, figures, heading, listQuery, live, pagedTable } from "./parts.ts";
@@ -16,16 +16,17 @@ import { call } from "./server.ts";
 import type { View } from "./server.ts";
 import { settingList } from "./settings.ts";
 import { topicState } from "./topics.ts";
-import { ifUnanswered } from "./unanswered.ts";
 
 export function topicView(view: View, topic: string, tab = "messages"): Child {
   const [rates, sizes] = [new Chart("Messages in", rate), new Chart("Size", size, 1)];
+  let content = "all of its messages";
   const top = live(view, async () => {
     const { id, problem } = await call("findTopic", { topic }, view.signal);
     for (const part of [actions, body]) part.hidden = id === null;
     messages?.noteTopic(id);
     if (id === null) return failure(problem);
     const row = await call("topic", { topic }, view.signal);
+    content = row.messages === null ? "an unknown number of messages" : counted(row.messages, "message");
     rates.addNow(row.rate);
     sizes.addNow(row.bytes);
     return figures({
@@ -45,8 +46,8 @@ export function topicView(view: View, topic: string, tab = "messages"): Child {
     ["settings", () => settingList(view, { kind: "topic", name: topic })],
   ]);
   const remove = () =>
-    deleteDialog(topic, "This deletes all messages in the topic. This cannot be undone.", async () => {
-      await call("deleteTopic", { topic }).catch(ifUnanswered("The topic may have been deleted."));
+    deleteDialog(topic, `This deletes the topic with ${content}, and cannot be undone.`, async () => {
+      await call("deleteTopic", { topic });
       location.hash = linkTo("topics");
     });
   const produce = () => produceDialog(topic, () => messages?.search());
