@@ -444,10 +444,7 @@ describe.skipIf(CHROMIUM === null)("messages in a browser", () => {
       messages: Message[],
       replicas = 3,
     ): Promise<{ topic: string; leader: number }> => {
-      await eventually(
-        () => site.call("overview", { since: 0 }),
-        ({ brokersInService }) => brokersInService === 3,
-      );
+      await site.untilBrokers(3);
       let attempt = 0;
       const create = async () => {
         const topic = `${name}${attempt++}`;
