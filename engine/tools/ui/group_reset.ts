@@ -26,7 +26,8 @@ export async function previewReset(context: RequestContext, request: ApiRequest<
     throw error instanceof UsageError ? new Refusal("bad", error.message) : error;
   });
   const countOf = (name: string): number => image.topic(name)?.partitions.length ?? 0;
-  return { moves, warning: topic === null ? await uncommittedWarning(committed, countOf) : null };
+  const withIds = moves.map((move) => ({ ...move, topicId: image.topic(move.topic)!.id }));
+  return { moves: withIds, warning: topic === null ? await uncommittedWarning(committed, countOf) : null };
 }
 
 function lookupOf(context: RequestContext): OffsetLookup {
@@ -44,6 +45,10 @@ export async function reset(context: RequestContext, { group, moves }: ApiReques
   for (const { topic } of moves) requirePermission(context, READ_TOPIC, topic);
   const { members } = await resettableGroup(context, group);
   if (members.length > 0) throw new Refusal("conflict", "the group has members: stop its consumers first");
+  const recreated = moves.find(({ topic, topicId }) => context.broker.store.image.topic(topic)?.id !== topicId);
+  if (recreated !== undefined) {
+    throw new Refusal("conflict", `${recreated.topic} was created anew since this preview, or deleted: reset it again`);
+  }
   const committed = await committedOffsets(context.cluster, context.clock, group);
   const now = new Map(committed.map(({ offset, partition, topic }) => [keyOf(topic, partition), offset]));
   if (moves.some(({ from, partition, topic }) => (now.get(keyOf(topic, partition)) ?? null) !== from)) {

@@ -1,4 +1,13 @@
-import type { Encoding, MessageApi, NewHeader, Original, PurgeRange, SearchRange } from "./browser/message_api.ts";
+import type {
+  Encoding,
+  MessageApi,
+  MessagePlace,
+  NewHeader,
+  Original,
+  PurgeRange,
+  SearchRange,
+} from "./browser/message_api.ts";
+import { findDeleted } from "./deleted_messages.ts";
 import { exportMessages } from "./export.ts";
 import { PATH_BYTES_MAX } from "./field_paths.ts";
 import { suggestFields } from "./field_samples.ts";
@@ -41,6 +50,11 @@ const keeps = listOf(oneOf("key", "value", "headers"), 3);
 
 export const MESSAGE_ROUTES: Routes<keyof MessageApi> = {
   findTopic: { kind: "look", serve: findTopic, fields: { topic: name } },
+  deleted: {
+    kind: "records",
+    serve: findDeleted,
+    fields: { topic, places: listOf(record<MessagePlace>({ partition, offset: count }), 2 * ROWS_MAX) },
+  },
   messages: {
     kind: "records",
     serve: findMessages,

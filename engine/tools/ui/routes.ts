@@ -14,7 +14,7 @@ import { describeTopic, listLeaders, listPartitions, listTopics } from "./topics
 
 const resource = { kind: oneOf("topic", "broker", "cluster"), name: topic };
 const settingChange = { ...resource, setting: name, value: orNull(name) };
-const move = record<Move>({ topic, partition, from: orNull(whole(0, 2 ** 63)), to: count });
+const move = record<Move>({ topic, topicId: name, partition, from: orNull(whole(0, 2 ** 63)), to: count });
 
 export const ROUTES: Routes<Exclude<keyof Api, SessionCall>> = {
   ...ACCESS_ROUTES,
@@ -56,5 +56,9 @@ export const ROUTES: Routes<Exclude<keyof Api, SessionCall>> = {
   deleteGroup: { kind: "change", serve: deleteGroup, fields: { group: name } },
   reset: { kind: "change", serve: reset, fields: { group: name, moves: listOf(move, PARTITIONS_MAX) } },
   planSet: { kind: "look", serve: planSetting, fields: settingChange },
-  set: { kind: "change", serve: changeSetting, fields: { ...settingChange, acceptsRisks: orNull(truth) } },
+  set: {
+    kind: "change",
+    serve: changeSetting,
+    fields: { ...settingChange, acceptsRisks: orNull(truth), stamp: orNull(name) },
+  },
 };

@@ -7,6 +7,7 @@ import { isSecurityConfig } from "../../core/config/broker_config_security.ts";
 import { withoutHarmfulConfigs } from "../../core/config/internal_topic_config.ts";
 import { isCompacted } from "../../core/config/log_config.ts";
 import type { LogConfig } from "../../core/config/log_config.ts";
+import { DELETES_NOTHING, TOPIC_CONFIGS } from "../../core/config/topic_config.ts";
 import { requestTurn } from "../../server/kafka/turns.ts";
 import { EARLIEST, LATEST } from "../client/offsets.ts";
 import type { SettingChange, SettingRisk } from "./browser/settings_api.ts";
@@ -14,6 +15,7 @@ import { offsetsOf, sizesOf } from "./leaders.ts";
 import { sumOf } from "./listing.ts";
 import { brokersOf } from "./nodes.ts";
 import type { RequestContext } from "./request_context.ts";
+import { startConfigOf } from "./start_configs.ts";
 import { placesOf } from "./topics.ts";
 
 type Values = ReadonlyMap<string, string>;
@@ -62,9 +64,12 @@ const WARNINGS: readonly (readonly [(change: ConfigChange) => boolean, string])[
 ];
 
 export async function risksOfChange(context: RequestContext, change: SettingChange): Promise<SettingRisk[]> {
-  const { defaults, topics } = await changedConfigs(context, change);
+  const { defaults, topics, unknownIds } = await changedConfigs(context, change);
   const all = [...defaults, ...topics];
-  const texts = [...WARNINGS.filter(([applies]) => all.some(applies)).map(([, text]) => text), ...lockouts(change)];
+  const texts = [...WARNINGS.filter(([applies]) => all.some(applies)).map(([, text]) => text), ...harmsByName(change)];
+  if (unknownIds.length > 0 && isAboutRetention(change.setting)) {
+    texts.push(`The defaults of node ${unknownIds.join(", ")} are unknown, so this may delete more than is shown.`);
+  }
   const losses = await Promise.all([
     all.some(expiresSooner) ? ageRisk(context, topics.filter(expiresSooner), all.filter(expiresSooner)) : [],
     all.some(holdsLess) ? sizeRisk(context, topics.filter(holdsLess), all.filter(holdsLess)) : [],
@@ -73,8 +78,16 @@ export async function risksOfChange(context: RequestContext, change: SettingChan
   return [...losses.flat(), ...texts.map((text): SettingRisk => ({ kind: "other", text }))];
 }
 
-function lockouts({ kind, setting }: SettingChange): string[] {
+function isAboutRetention(setting: string): boolean {
+  const isOf = (name: string): boolean => TOPIC_CONFIGS.get(name)!.synonyms.some((each) => each.name === setting);
+  return DELETES_NOTHING.has(setting) || DELETES_NOTHING.keys().some(isOf);
+}
+
+function harmsByName({ kind, setting, value }: SettingChange): string[] {
   if (kind === "topic") return [];
+  if (setting === "log.retention.confirmed.timestamp" && value !== null) {
+    return ["Retention then deletes the messages that it holds back for doubt about the clock. This cannot be undone."];
+  }
   if (setting.includes("max.connection")) {
     return ["Clients beyond this limit cannot connect. It also counts the commands, the web UI and other brokers."];
   }
@@ -83,33 +96,48 @@ function lockouts({ kind, setting }: SettingChange): string[] {
 
 /** `defaults` is what a topic without configs of its own would see, since one can be created later. */
 async function changedConfigs(
-  { broker: { store }, clock, image }: RequestContext,
+  context: RequestContext,
   change: SettingChange,
-): Promise<{ defaults: ConfigChange[]; topics: TopicChange[] }> {
+): Promise<{ defaults: ConfigChange[]; topics: TopicChange[]; unknownIds: number[] }> {
+  const { broker, clock, image } = context;
   const { kind, name, setting } = change;
+  const firsts = firstBrokersOf(image.brokers);
   // A further broker of a machine falls back on the first one's value.
-  const firstId = kind === "broker" ? firstBrokersOf(image.brokers).get(Number(name)) : undefined;
+  const firstId = kind === "broker" ? firsts.get(Number(name)) : undefined;
   const inherited = firstId === undefined ? undefined : configsOfBroker(image, firstId).get(setting);
   const value = change.value ?? inherited ?? null;
   const applied = (values: Values, scope: SettingChange["kind"]): Values =>
     kind === scope ? withValue(values, setting, value) : values;
   const ofAll = clusterWideConfigs(image);
-  const ids = kind === "broker" ? [Number(name)] : brokersOf(store).map(({ id }) => id);
-  // Other brokers' properties files are unknown here, so this node's stand in for them.
-  const brokers = Array.from(new Set(ids.map((id) => configsOfBroker(image, id))), (own) => ({
-    before: store.config.withDynamic(ofAll, own),
-    after: store.config.withDynamic(applied(ofAll, "cluster"), applied(own, "broker")),
-  }));
-  const changesOf = (topic: string, own: Values): ConfigChange[] =>
-    brokers.map(({ after, before }) => ({
-      before: withoutHarmfulConfigs(topic, before.logConfig(own)),
-      after: withoutHarmfulConfigs(topic, after.logConfig(applied(own, "topic"))),
-    }));
-  const affected = kind === "topic" ? [image.topic(name) ?? []].flat() : image.topics();
+  const affected = kind === "topic" ? [image.topic(name) ?? []].flat() : [...image.topics()];
+  const holds = (id: number, topic: TopicImage): boolean => topic.partitions.some((one) => one.replicas.includes(id));
+  // What is set for the first broker of a machine holds for its further ones.
+  const isInScope = (id: number): boolean =>
+    kind === "topic"
+      ? affected.some((topic) => holds(id, topic))
+      : kind === "cluster" || [id, firsts.get(id)].includes(Number(name));
+  const ids = brokersOf(broker.store)
+    .map(({ id }) => id)
+    .filter(isInScope);
+  const starts = await Promise.all(ids.map((id) => startConfigOf(context, id)));
+  const brokers = ids.map((id, at) => {
+    const config = starts[at] ?? broker.store.config;
+    const own = configsOfBroker(image, id);
+    const before = config.withDynamic(ofAll, own);
+    const after = config.withDynamic(applied(ofAll, "cluster"), applied(own, "broker"));
+    const changeOf = (topic: string, values: Values): ConfigChange => ({
+      before: withoutHarmfulConfigs(topic, before.logConfig(values)),
+      after: withoutHarmfulConfigs(topic, after.logConfig(applied(values, "topic"))),
+    });
+    return { id, changeOf };
+  });
   const topics = await requestTurn(clock).map(affected, (topic) =>
-    changesOf(topic.name, ownTopicConfigs(image, topic)).map((each) => ({ topic, ...each })),
+    brokers
+      .filter(({ id }) => holds(id, topic))
+      .map(({ changeOf }) => ({ topic, ...changeOf(topic.name, ownTopicConfigs(image, topic)) })),
   );
-  return { defaults: kind === "topic" ? [] : changesOf("", NO_VALUES), topics: topics.flat() };
+  const defaults = kind === "topic" ? [] : brokers.map(({ changeOf }) => changeOf("", NO_VALUES));
+  return { defaults, topics: topics.flat(), unknownIds: ids.filter((_, at) => starts[at] === null) };
 }
 
 function withValue(values: Values, setting: string, value: string | null): Values {

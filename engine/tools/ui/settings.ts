@@ -12,6 +12,8 @@ import {
   incrementalAlterConfigsResponse,
 } from "../../core/wire/api/44_incremental_alter_configs.ts";
 import type { ValueOf } from "../../core/wire/schema.ts";
+import { within } from "../../io/async/wait.ts";
+import { sha256 } from "../../io/crypto/sha256.ts";
 import { ALTER_CLUSTER_CONFIGS, ALTER_TOPIC_CONFIGS } from "../../server/security/needs.ts";
 import { DESCRIBE_CLUSTER_CONFIGS, DESCRIBE_TOPIC_CONFIGS } from "../../server/security/needs.ts";
 import type { Client } from "../../cluster/client/client.ts";
@@ -29,6 +31,8 @@ import { risksOfChange } from "./setting_risks.ts";
 const SOURCES = ["unknown", "topic", "broker", "cluster", "at start", "default"];
 const SET = 0;
 const DELETE = 1;
+/** A broker holds a change back until it reaches a controller. */
+const VALIDATION_MS_MAX = 10_000;
 /** Brokers take these only as a default for all. */
 const CLUSTER_ONLY: ReadonlySet<string> = new Set(["max.partitions", "min.insync.replicas"]);
 
@@ -42,7 +46,7 @@ export async function listSettings(context: RequestContext, resource: Resource):
   const described = wireResourceOf(
     resource.kind === "cluster" ? { kind: "broker", name: String(context.broker.store.nodeId) } : resource,
   );
-  const { results } = await atOwner(context, resource, (client) =>
+  const { results } = await atOwner(context, resource, "", (client) =>
     client.call(
       { request: describeConfigsRequest, response: describeConfigsResponse },
       { resources: [{ ...described, configurationKeys: null }], includeDocumentation: true, includeSynonyms: true },
@@ -87,23 +91,33 @@ export async function planSetting(context: RequestContext, typed: SettingChange)
   else requirePermission(context, ALTER_CLUSTER_CONFIGS);
   const value = typed.value === null ? null : String(plainNumber(setting, typed.value) ?? typed.value);
   const change = { ...typed, value };
-  await alter(context, change, true);
+  await within(context.clock, VALIDATION_MS_MAX, alter(context, change, true), () => {
+    throw new Refusal("away", "no controller responds, so nothing can be changed now: see the Cluster view");
+  });
   if (kind !== "topic") await requireWayBack(context, change);
   const keepers = kind === "cluster" ? (overridesOf(context).get(setting) ?? []).map(({ node }) => node) : [];
-  return { value, keepers, risks: await risksOfChange(context, change) };
+  const before = (await listSettings(context, change)).find((each) => each.name === setting)?.value ?? null;
+  const risks = await risksOfChange(context, change);
+  // The counts are left out, because they grow with every message that expires.
+  const harms = risks.map((risk) => (risk.kind === "other" ? risk.text : risk.kind));
+  const topicId = kind === "topic" ? context.image.topic(name)?.id : null;
+  return { before, value, keepers, risks, stamp: sha256(JSON.stringify([topicId, before, keepers, harms])) };
 }
 
 async function requireWayBack(context: RequestContext, change: SettingChange): Promise<void> {
   const values = new Map([[change.setting, change.value]]);
   const ofBroker = { nodeId: ownerOf(context, change), isForAll: change.kind === "cluster", values };
   const address = ofBroker.nodeId === context.broker.store.nodeId ? context.link.ownAddress : null;
-  await atOwner(context, change, (client) => refuseLockout(client, ofBroker, address)).catch((error: unknown) => {
+  await atOwner(context, change, "", (client) => refuseLockout(client, ofBroker, address)).catch((error: unknown) => {
     throw error instanceof UsageError ? new Refusal("bad", error.message) : error;
   });
 }
 
 export async function changeSetting(context: RequestContext, change: ApiRequest<"set">): Promise<void> {
-  const { risks, value } = await planSetting(context, change);
+  const { risks, stamp, value } = await planSetting(context, change);
+  if ((change.stamp ?? stamp) !== stamp) {
+    throw new Refusal("conflict", "nothing was saved: the setting or its effect has changed since this preview");
+  }
   if (risks.length > 0 && change.acceptsRisks !== true) {
     throw new Refusal("conflict", "this change can delete messages or lock clients out: check it again, and accept it");
   }
@@ -113,7 +127,7 @@ export async function changeSetting(context: RequestContext, change: ApiRequest<
 async function alter(context: RequestContext, change: SettingChange, validateOnly: boolean): Promise<void> {
   const { setting: name, value } = change;
   const configs = [{ name, configOperation: value === null ? DELETE : SET, value }];
-  const { responses } = await atOwner(context, change, (client) =>
+  const { responses } = await atOwner(context, change, "changes", (client) =>
     client.call(
       { request: incrementalAlterConfigsRequest, response: incrementalAlterConfigsResponse },
       { resources: [{ ...wireResourceOf(change), configs }], validateOnly },
@@ -134,13 +148,14 @@ function ownerOf({ broker }: RequestContext, { kind, name }: Resource): number {
   throw new Refusal("missing", `there is no node ${name}`);
 }
 
-/** It has a connection of its own, because a broker without a controller holds a change back, and all that follows. */
+/** Changes use a connection of their own, because one that is held back delays all that follows it. */
 function atOwner<Result>(
   context: RequestContext,
   resource: Resource,
+  connection: "" | "changes",
   work: (client: Client) => Promise<Result>,
 ): Promise<Result> {
   const { clock, cluster } = context;
   const id = ownerOf(context, resource);
-  return unlessSilent(cluster, clock, id, () => cluster.broker(id, "settings").then(work));
+  return unlessSilent(cluster, clock, id, () => cluster.broker(id, connection).then(work));
 }

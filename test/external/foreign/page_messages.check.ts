@@ -281,7 +281,7 @@ describe.skipIf(CHROMIUM === null)("messages in a browser", () => {
     await page.goForward();
     await see("m30", "dialog");
     await press("Close");
-    await page.waitForURL(/back$/);
+    await page.waitForURL(/back\?columns=key%0Avalue$/);
     await page.goBack();
     await see("Topics", "h1");
   });
@@ -411,6 +411,41 @@ describe.skipIf(CHROMIUM === null)("messages in a browser", () => {
     await see("No messages found.");
     await go("topics/erased?open=0-0");
     await see("has no committed message at offset 0");
+  });
+
+  test("Live drops the messages that are erased or purged under it", async () => {
+    await using db = await connect(`kafka://${site.broker}`);
+    const topic = await db.topic("fading");
+    await topic.append(["ada", "bob", "ada", "eve"].map((key) => ({ key, value: "v" })));
+    await go("topics/fading?start=live");
+    await untilOffsets([3, 2, 1, 0]);
+    await topic.erase("ada");
+    await see(/^2 messages/);
+    await untilOffsets([3, 1]);
+    const { topicId } = await site.call("planPurge", { topic: "fading", partition: null });
+    await site.call("purge", { topic: "fading", topicId, ranges: [{ partition: 0, start: 0, end: 2 }] });
+    await untilOffsets([3]);
+  });
+
+  test("Back returns to the search before", async () => {
+    await filled("history", numbered(0, 20));
+    await go("topics/history");
+    await search("m7", /^1 message ·/);
+    await search("m1", /^11 messages ·/);
+    await page.goBack();
+    await see(/^1 message ·/);
+  });
+
+  test("a link with the default columns has them in a browser that remembers others", async () => {
+    await filled("remembered", [{ value: '{"a":1}' }]);
+    await go("topics/remembered");
+    await see("1 message");
+    const url = page.url();
+    await setColumns("value.a");
+    await go("topics");
+    await page.goto(url);
+    await see("1 message");
+    expect(await titles()).not.toContain("value.a");
   });
 
   test("segments that are only remote are browsed, searched and looked up", async () => {

@@ -148,6 +148,42 @@ describe.skipIf(CHROMIUM === null)("operations in a browser", () => {
       await see("Messages older than 7 d are deleted. This deletes up to 1 message");
     });
 
+    test("a setting that has changed since the preview is shown again before it is saved", async () => {
+      await site.create("raced");
+      await edit("topics/raced/settings", "retention.ms", "10 d");
+      await see("From 7 d to 10 d.");
+      await command("configs --alter --topic raced --add-config retention.ms=-1");
+      await press("Save");
+      await see("has changed since this preview");
+      await see("From -1 to 10 d.");
+      await see("Messages older than 10 d are deleted. Nothing is affected now.");
+      await accept();
+      await press("Save");
+      await see("· 10 d");
+    });
+
+    test("confirming the clock asks, because it releases retention", async () => {
+      await edit("settings", "log.retention.confirmed.timestamp", String(Date.now()));
+      await see("Retention then deletes the messages that it holds back");
+    });
+
+    test("a reset is refused if the topic is created again, and a commit beyond the end is marked", async () => {
+      await site.create("anchor");
+      await site.create("again");
+      await site.write("again", [[{ value: "v" }]]);
+      await site.commit("ahead", "anchor", [5]);
+      await go("groups/ahead");
+      await see("A commit lies beyond the end of its partition");
+      await press("Reset offsets");
+      await field("Topic").fill("again");
+      await field("To").selectOption("latest");
+      await see("again · 0");
+      await site.call("deleteTopic", { topic: "again" });
+      await site.create("again");
+      await press("Reset");
+      await see("again was created anew since this preview");
+    });
+
     test("settings apply to the cluster unless a node is picked", async () => {
       await edit("settings", "message.max.bytes", "2 MiB");
       await press("Save");
@@ -304,6 +340,26 @@ describe.skipIf(CHROMIUM === null)("operations in a browser", () => {
     await see(/^3$/, ".chart");
   });
 
+  test("a change for the cluster is judged by what each node has started with", async () => {
+    const nodes = new Nodes(["broker,controller", "broker"], PATIENT);
+    onTestFinished(async () => {
+      await page.close();
+      await nodes.remove();
+    });
+    await Promise.all([nodes.node(1).start(), nodes.node(2).start(["--set", "log.retention.hours=-1"])]);
+    await open(new Site(nodes.node(1).log));
+    await site.untilBrokers(2);
+    await command("topics --create --topic forever --replica-assignment 2");
+    await site.write("forever", [[{ value: "v", timestamp: String(BEGAN - 40 * 86_400_000) }]]);
+    await edit("settings", "log.retention.ms", "30 d");
+    await see("Messages older than 30 d are deleted. This deletes up to 1 message in 1 topic now");
+    await edit("topics/forever/settings", "retention.ms", "30 d");
+    await see("This deletes up to 1 message now");
+    await nodes.node(2).kill();
+    await edit("settings", "log.retention.ms", "30 d");
+    await see("The defaults of node 2 are unknown");
+  });
+
   test("a drained node, and two dead ones of three, are named as by the command", async () => {
     const nodes = await startCluster(PATIENT);
     await open(new Site(nodes.node(1).log));
@@ -325,6 +381,8 @@ describe.skipIf(CHROMIUM === null)("operations in a browser", () => {
     expect(JSON.parse(out)).toMatchObject({ nodes: rows, risks });
     await go("topics");
     await see("no response", "table");
+    await edit("topics/copied/settings", "segment.ms", "1 h");
+    await see("no controller responds, so nothing can be changed now");
   });
 
   test("a frozen coordinator is named, before and after it is fenced", async () => {
@@ -377,7 +435,7 @@ describe.skipIf(CHROMIUM === null)("operations in a browser", () => {
     await go("topics");
     await see("You may not describe some topics.");
     await go("topics/confidential/settings");
-    await see("which needs DESCRIBE_CONFIGS on TOPIC confidential");
+    await see("which needs DESCRIBE on TOPIC confidential");
 
     const config = join(root, "bob.properties");
     await Bun.write(

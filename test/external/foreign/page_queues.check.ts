@@ -131,6 +131,17 @@ describe.skipIf(CHROMIUM === null)("job queues in a browser", () => {
     expect(await queue.counts()).toMatchObject({ waiting: 3, dead: 0 });
   });
 
+  test("a queue's topic cannot be purged, and deleting it names the jobs", async () => {
+    await (await db.queue<string>("precious")).add("waits");
+    await go("topics/millrace-queue.precious");
+    await press("Purge");
+    await see("holds the jobs of the queue precious and cannot be purged");
+    await go("topics/millrace-queue-state.precious");
+    await press("Delete");
+    await see("It holds jobs of the queue precious, which are lost");
+    await press("Close");
+  });
+
   test("a list of dead jobs that is cut off says so, and the rest can be found", async () => {
     const ids = Array.from({ length: 201 }, (_, n) => `job-${1_000 + n}`);
     await bury(await db.queue<string>("many"), ids);

@@ -172,6 +172,7 @@ export type ResetWay = "earliest" | "latest" | "time" | "offset" | "shift";
 
 export interface Move {
   readonly topic: string;
+  readonly topicId: string;
   readonly partition: number;
   /** Null if the group has no commit there. */
   readonly from: number | null;

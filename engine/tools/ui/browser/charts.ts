@@ -60,7 +60,8 @@ export class Chart {
     const peak = Math.max(0, ...points.map(({ value }) => value));
     const picked = pointer === null ? undefined : points.find(({ time }) => xOf(time) >= pointer * 100);
     const shown = picked ?? (this.#isUnknown ? undefined : points.at(-1));
-    const aside = picked === undefined ? `peak ${this.#format(peak)}` : timeOfDay(picked.time);
+    const summary = points.length > 0 && `peak ${this.#format(peak)}`;
+    const aside = picked === undefined ? summary : timeOfDay(picked.time);
     show(
       this.element,
       h("figcaption", {}, h("span", {}, this.#title), h("span", {}, aside)),

@@ -89,7 +89,7 @@ export function clusterView(view: View): Child {
       page.hasHiddenTopics ? "No topics that you may see." : "No topics yet.",
       refresh,
     );
-    return [hiddenTopics(page, "The risks above include them."), list];
+    return [hiddenTopics(page, "They count for the risks, but are not listed."), list];
   });
   const legend = h("span.faint", {}, "Dashed: a replica is not in sync.");
   return [

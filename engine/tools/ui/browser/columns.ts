@@ -25,7 +25,7 @@ export async function columnsOf(topic: string, signal: AbortSignal): Promise<rea
   const { columns, topicId } = await call("fields", { topic, decodesKeys: decodesKeys() }, signal);
   signal.throwIfAborted();
   const text = localStorage.getItem(storageKey(topicId)) ?? columns.join("\n");
-  if (text !== PLAIN_COLUMNS.join("\n")) choose({ columns: text });
+  choose({ columns: text });
   return linesOf(text);
 }
 

@@ -41,7 +41,7 @@ interface Export {
 
 export function exportDialog({ columns, isSample, query, rows, topicId }: Listing, hasRegistry: boolean): void {
   const scope = select([
-    ["all", isFiltered(query) ? "All matches of the search" : "All messages of the search"],
+    ["all", isFiltered(query) ? "All matches of the search" : "All messages, without a key or text filter"],
     ...(isSample ? [] : [["listed", `The ${counted(rows.length, "message")} listed`] as const]),
   ]);
   const format = select([
@@ -81,7 +81,8 @@ export function exportDialog({ columns, isSample, query, rows, topicId }: Listin
     const kind = request.format === "decoded" ? "-decoded" : "";
     const name = `${query.topic}${kind}${isWhole ? "" : "-incomplete"}.${request.format === "csv" ? "csv" : "jsonl"}`;
     download(state.pieces, name);
-    const advice = "Narrow the search, or use millrace consume --json, which has no limit.";
+    const isAtLimit = state.messages >= MESSAGES_MAX || state.bytes >= BYTES_MAX;
+    const advice = isAtLimit ? "Narrow the search, or use millrace consume --json, which has no limit." : "";
     show(
       status,
       notice(isWhole ? "good" : "warn", `Saved ${counted(state.messages, "message")} as ${name}.`),

@@ -63,6 +63,8 @@ function listsOf(group: GroupDetails, refresh: () => void): Child {
     uncounted > 0 &&
       notice("quiet", `The lag leaves out ${counted(uncounted, "partition")} with neither a commit nor a consumer.`),
     hiddenTopics(group, "Offsets and lag leave them out."),
+    offsets.some(({ committed, end }) => (committed ?? 0) > (end ?? Infinity)) &&
+      notice("warn", "A commit lies beyond the end of its partition, so the group will skip messages or start over."),
     offsets.some(({ end }) => end === null) && notice("warn", "A leader does not respond, so some lag is unknown."),
     offsets.some(({ committed, lag }) => committed === null && (lag ?? 0) > 0) &&
       notice("quiet", "Where the group has no commit yet, all messages of the partition count as lag."),

@@ -3,7 +3,9 @@ import type { ListQuery, Listed, Nothing } from "./list_api.ts";
 /** The calls for messages and their schemas. */
 export interface MessageApi {
   /** Gives the id, or why there is none. A topic that is created again has another id. */
-  findTopic(request: { topic: string }): { id: string | null; problem: string | null };
+  findTopic(request: { topic: string }): { id: string | null; problem: string | null; queue: string | null };
+  /** Returns those of these messages that no longer exist. */
+  deleted(request: { topic: string; places: readonly MessagePlace[] }): readonly MessagePlace[];
   messages(request: MessageQuery): Found;
   message(
     request: { topic: string; partition: number; offset: number; committed?: boolean | null } & KeyChoice,
@@ -90,9 +92,12 @@ export interface Found {
   readonly notes: readonly string[];
 }
 
-export interface MessageRow {
+export interface MessagePlace {
   readonly partition: number;
   readonly offset: number;
+}
+
+export interface MessageRow extends MessagePlace {
   readonly time: number;
   readonly key: Excerpt | null;
   readonly value: Excerpt | null;

@@ -15,6 +15,8 @@ import type { View } from "./server.ts";
 import { Pages, Tail } from "./walks.ts";
 
 const FOLLOW_MS = 1_000;
+/** How often a live view looks for listed messages that have been deleted. */
+const RECHECK_MS = 4_000;
 const RECREATED = "The topic was deleted and created again. These are the messages of the new one.";
 
 interface Search {
@@ -38,6 +40,7 @@ export class Messages {
   #running = new AbortController();
   #search: Search | null = null;
   #isMissing = false;
+  #recheckedAtMs = 0;
 
   constructor(view: View, topic: string) {
     this.#view = view;
@@ -106,6 +109,12 @@ export class Messages {
   async #step(search: Search, signal: AbortSignal): Promise<boolean> {
     const { query, walk } = search;
     search.columns ??= await columnsOf(this.#topic, signal);
+    if (walk instanceof Tail && walk.rows.length > 0 && Date.now() - this.#recheckedAtMs > RECHECK_MS) {
+      const places = walk.rows.map(({ offset, partition }) => ({ partition, offset }));
+      // The search that follows reports the error, if it lasts.
+      walk.remove(await call("deleted", { topic: this.#topic, places }, signal).catch(() => []));
+      this.#recheckedAtMs = Date.now();
+    }
     const found = await call("messages", { ...query, columns: fieldsOf(search.columns), ...walk.next }, signal);
     signal.throwIfAborted();
     this.noteTopic(found.topicId);

@@ -137,7 +137,8 @@ function brokersOf(cluster: ClusterView | null): string {
 
 function stateBadge(problems: readonly string[], cluster: ClusterView | null): Child {
   const state = stateOf(cluster);
-  if (state !== null && state !== "healthy") return badge(state === "down" ? "bad" : "warn", state);
-  if (problems.length > 0 || cluster?.nodes.some(isDown) === true) return badge("warn", "needs attention");
-  return state === null ? UNKNOWN : badge("good", state);
+  if (state === null) return badge("quiet", "unknown");
+  if (state !== "healthy") return badge(state === "down" ? "bad" : "warn", state);
+  const isWell = problems.length === 0 && !cluster!.nodes.some(isDown);
+  return isWell ? badge("good", state) : badge("warn", "needs attention");
 }

@@ -37,6 +37,8 @@ export class PartInput {
   #lineBreak: string;
   /** A change of format converts the original, but says how to read what the user has typed or pasted. */
   #isTyped = false;
+  /** Why the last change of format was undone. */
+  #refusal: string | null = null;
   #topicSubject: string;
   /** Null while the registry is being asked. */
   #check: SubjectCheck | null = { exists: false };
@@ -89,6 +91,7 @@ export class PartInput {
     this.#format.onchange = () => this.#changeFormat();
     this.input.addEventListener("input", () => {
       this.#isTyped = true;
+      this.#refusal = null;
       this.#draw();
     });
     const fields = [field(title, this.input), field(`${title} format`, this.#format)];
@@ -161,21 +164,23 @@ export class PartInput {
       const converted = to === "base64" ? base64Of(this.text) : editableTextOf(this.input.value);
       if (converted === null || (this.input instanceof HTMLInputElement && converted.includes("\n"))) {
         this.#format.value = from;
-        return this.#draw("This is not base64 of a text that the field can hold. Clear it to change the format.");
+        this.#refusal = "This is not base64 of a text that the field can hold. Clear it to change the format.";
+        return this.#draw();
       }
       this.#lineBreak = lineBreakOf(converted)!;
       this.input.value = converted;
     }
     if (from === UNDECIDED) this.#format.options[0].remove();
     this.#current = to;
+    this.#refusal = null;
     this.#schemaFields.hidden = to !== "subject";
     this.#draw();
   }
 
-  #draw(refusal: string | null = null): void {
+  #draw(): void {
     const dropped = this.isEdited && !this.#isNull ? this.#decoded?.schema.unknownFields : undefined;
     const loss = dropped && `This edit drops the fields that are not in the schema: ${dropped.join(", ")}.`;
-    const lines = [refusal, loss, this.warning].filter((line) => typeof line === "string");
+    const lines = [this.#refusal, loss, this.warning].filter((line) => typeof line === "string");
     const isBase64 = this.#current === "base64" && !this.#isNull && this.text !== "";
     const size = isBase64 ? sizeOfBase64(this.text) : null;
     show(

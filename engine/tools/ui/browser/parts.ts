@@ -133,7 +133,7 @@ export function live({ signal }: View, draw: (refresh: () => void) => Promise<Ch
     const isWanted = () => own === newest && !signal.aborted;
     while (isWanted()) {
       const overdue = setTimeout(
-        () => isWanted() && markStale("warn", "The cluster has not responded yet."),
+        () => isWanted() && markStale("warn", "This view is waiting for a response."),
         OVERDUE_MS,
       );
       const [result] = await Promise.allSettled([draw(refresh)]);

@@ -105,7 +105,8 @@ function retryDialog(selection: DeadSelection, done: () => void): void {
     show(preview, result.status === "fulfilled" ? previewOf(planned) : failure(result.reason));
   };
   void plan();
-  changeDialog(`Retry dead jobs of ${selection.queue}`, preview, action, async () => {
+  const jobs = selection.id === null ? "dead jobs" : `job ${selection.id}`;
+  changeDialog(`Retry ${jobs} of ${selection.queue}`, preview, action, async () => {
     try {
       return `${counted((await call("retryDead", { ...selection, count: planned })).count, "job")} retried.`;
     } catch (error) {

@@ -36,7 +36,7 @@ export function resetDialog(group: string, { members, offsets }: GroupView, done
     const isTimed = way.value === "time";
     const value = isTimed ? Date.parse(time.value) : number.disabled ? 0 : number.valueAsNumber;
     if (!Number.isSafeInteger(value)) throw new Error(isTimed ? "Enter a date and time." : "Enter a whole number.");
-    if (way.value === "offset" && value < 0) throw new Error("Enter an offset of 0 or more.");
+    if (way.value !== "shift" && value < 0) throw new Error(`Enter ${isTimed ? "a time from 1970 on" : "0 or more"}.`);
     const request = { group, topic: topic.value.trim() || null, way: way.value as ResetWay, value };
     const plan = await call("planReset", request);
     if (isNewest()) {

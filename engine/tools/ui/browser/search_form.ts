@@ -5,7 +5,7 @@ import type { Child } from "./dom.ts";
 import { partitionNumber, shortText, wholeNumber } from "./form_values.ts";
 import { keyOfText } from "./key_text.ts";
 import { field, select, timeField, timeInput, toggle } from "./parts.ts";
-import { choose, chosen, decodesKeys, wantsCommitted } from "./place.ts";
+import { choose, chosen, decodesKeys, urlWith, wantsCommitted } from "./place.ts";
 
 export const PAGE_ROWS = 50;
 /** The URL parameters that make up the list of messages. */
@@ -57,7 +57,10 @@ export function searchForm(hasRegistry: boolean, search: () => void): Child {
     if (!form.reportValidity()) return;
     const at = { offset: offset.value, time: String(Date.parse(time.value)) }[start.value] ?? "";
     text.value = text.value.trim();
-    choose({ start: start.value, at, partition: partition.value, key: key.value, text: text.value });
+    const values = { start: start.value, at, partition: partition.value, key: key.value, text: text.value };
+    // An entry with a state is that of a closed dialog, and repeats the one before it.
+    if (urlWith(values) !== location.hash && history.state === null) history.pushState(null, "");
+    choose(values);
     search();
   };
   start.onchange = onsubmit;

@@ -19,7 +19,7 @@ export function settingDialog(resource: Resource, setting: Setting, done: () => 
   const action = h("button.primary", {}, "Save");
   const accepted = h("input", { type: "checkbox", required: true });
   const acceptance = h("label.toggle", {}, accepted, "Go ahead anyway");
-  let change: SettingChange | null = null;
+  let change: (SettingChange & { readonly stamp: string }) | null = null;
   const ask = (isRisky: boolean): void => {
     acceptance.hidden = accepted.disabled = !isRisky;
     accepted.checked = false;
@@ -31,7 +31,7 @@ export function settingDialog(resource: Resource, setting: Setting, done: () => 
     if (typed.value === (value ?? "")) return null;
     const plan = await call("planSet", typed);
     if (isNewest()) {
-      change = typed;
+      change = { ...typed, stamp: plan.stamp };
       ask(plan.risks.length > 0);
       action.disabled = false;
     }
@@ -61,13 +61,18 @@ export function settingDialog(resource: Resource, setting: Setting, done: () => 
     action,
     async () => {
       if (change === null) throw new Error("Change the value, and check its effect.");
-      await call("set", { ...change, acceptsRisks: accepted.checked }).finally(done);
+      await call("set", { ...change, acceptsRisks: accepted.checked })
+        .catch((error: unknown) => {
+          replan();
+          throw error;
+        })
+        .finally(done);
       return `${name} is saved.`;
     },
   );
 }
 
-function effectOf({ isSensitive, name, scope, value: before }: Setting, { keepers, risks, value }: SettingPlan): Child {
+function effectOf({ isSensitive, name, scope }: Setting, { before, keepers, risks, value }: SettingPlan): Child {
   const shown = (text: string | null, absent: string): Child =>
     h("b", {}, text === null ? absent : (meaningOf(name, text) ?? (text || "empty")));
   const kept = `It does not apply to ${keepers.map((id) => `node ${id}`).join(", ")}, where another value is set.`;
@@ -80,21 +85,21 @@ function effectOf({ isSensitive, name, scope, value: before }: Setting, { keeper
 
 function riskText(risk: SettingRisk, isOfTopic: boolean): string {
   if (risk.kind === "other") return risk.text;
-  const loss = (amount: string | null, verb: string): string => {
+  const loss = (amount: number | null, format: (amount: number) => string, verb: string): string => {
     if (amount === null) return `How much this ${verb} now is unknown: a leader or a permission is missing.`;
+    if (amount === 0) return "Nothing is affected now.";
     const where = isOfTopic ? "" : ` in ${counted(risk.topics, "topic")}`;
-    return `This ${verb} up to ${amount}${where} now, and cannot be undone.`;
+    return `This ${verb} up to ${format(amount)}${where} now, and cannot be undone.`;
   };
   if (risk.kind === "size") {
     const limit = risk.bytes === null ? "its retention.bytes" : size(risk.bytes);
-    const excess = risk.excessBytes === null ? null : size(risk.excessBytes);
-    return `A partition above ${limit} loses its oldest messages. ${loss(excess, "deletes")}`;
+    return `A partition above ${limit} loses its oldest messages. ${loss(risk.excessBytes, size, "deletes")}`;
   }
-  const messages = risk.messages === null ? null : counted(risk.messages, "message");
+  const messages = (amount: number): string => counted(amount, "message");
   if (risk.kind === "compaction") {
     const rule = "Only the newest message of each key is kept, and none without a key.";
-    return `${rule} ${loss(messages, "affects")}`;
+    return `${rule} ${loss(risk.messages, messages, "affects")}`;
   }
   const age = risk.ms === null ? "their topic's retention.ms" : duration(risk.ms);
-  return `Messages older than ${age} are deleted. ${loss(messages, "deletes")}`;
+  return `Messages older than ${age} are deleted. ${loss(risk.messages, messages, "deletes")}`;
 }

@@ -4,8 +4,8 @@ import type { Nothing } from "./list_api.ts";
 export interface SettingsApi {
   settings(request: Resource): readonly Setting[];
   planSet(request: SettingChange): SettingPlan;
-  /** A change whose plan has risks is made only if they are accepted. */
-  set(request: SettingChange & { acceptsRisks?: boolean | null }): Nothing;
+  /** A change whose plan has risks is made only if they are accepted. `stamp` is that of the preview. */
+  set(request: SettingChange & { acceptsRisks?: boolean | null; stamp?: string | null }): Nothing;
 }
 
 export interface Resource {
@@ -33,6 +33,9 @@ export interface SettingChange extends Resource {
 }
 
 export interface SettingPlan {
+  /** It changes with the present value and with the kinds of risks. */
+  readonly stamp: string;
+  readonly before: string | null;
   /** As it would be stored. */
   readonly value: string | null;
   /** The brokers whose own value keeps this change from applying to them. */

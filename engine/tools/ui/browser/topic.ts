@@ -20,11 +20,13 @@ import { topicState } from "./topics.ts";
 export function topicView(view: View, topic: string, tab = "messages"): Child {
   const [rates, sizes] = [new Chart("Messages in", rate), new Chart("Size", size, 1)];
   let content = "all of its messages";
+  let jobs = "";
   const top = live(view, async () => {
-    const { id, problem } = await call("findTopic", { topic }, view.signal);
+    const { id, problem, queue } = await call("findTopic", { topic }, view.signal);
     for (const part of [actions, body]) part.hidden = id === null;
     messages?.noteTopic(id);
     if (id === null) return failure(problem);
+    jobs = queue === null ? "" : ` It holds jobs of the queue ${queue}, which are lost, and its workers stop.`;
     const row = await call("topic", { topic }, view.signal);
     content = row.messages === null ? "an unknown number of messages" : counted(row.messages, "message");
     rates.addNow(row.rate);
@@ -46,7 +48,7 @@ export function topicView(view: View, topic: string, tab = "messages"): Child {
     ["settings", () => settingList(view, { kind: "topic", name: topic })],
   ]);
   const remove = () =>
-    deleteDialog(topic, `This deletes the topic with ${content}, and cannot be undone.`, async () => {
+    deleteDialog(topic, `This deletes the topic with ${content}, and cannot be undone.${jobs}`, async () => {
       await call("deleteTopic", { topic });
       location.hash = linkTo("topics");
     });

@@ -1,5 +1,5 @@
 /** The two ways through a topic's messages. Each request is time-limited, so both take one step after another. */
-import type { Found, MessageQuery, MessageRow, SearchRange } from "./message_api.ts";
+import type { Found, MessagePlace, MessageQuery, MessageRow, SearchRange } from "./message_api.ts";
 import { count } from "./format.ts";
 import { PAGE_ROWS } from "./search_form.ts";
 import { offsetsIn, skipNotes } from "./search_notes.ts";
@@ -96,6 +96,12 @@ export class Tail implements Walk {
     this.#round = isOver ? null : round;
     if (isOver) this.#finish(round);
     return isOver;
+  }
+
+  remove(places: readonly MessagePlace[]): void {
+    const isAt = (row: MessageRow, { offset, partition }: MessagePlace): boolean =>
+      row.partition === partition && row.offset === offset;
+    this.#rows = this.#rows.filter((row) => !places.some((place) => isAt(row, place)));
   }
 
   /** The first round only shows some history, and must not hold up new messages with a search of the whole topic. */
