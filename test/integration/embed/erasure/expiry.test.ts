@@ -36,8 +36,15 @@ const BY_TIME = { config: { "retention.ms": 30 * MINUTE, "segment.ms": MINUTE } 
 const untilTicking = (clock: TestClock, what: string, holds: () => boolean | Promise<boolean>) =>
   until(what, () => clock.advance(500).then(holds));
 
-const untilLeft = (clock: TestClock, topic: AnyTopic, ...values: string[]) =>
-  untilTicking(clock, `[${values}] are left`, async () => `${(await valuesOf(topic)).sort()}` === `${values}`);
+/** Fails at once if one of the values has gone, because it cannot come back. */
+function untilLeft(clock: TestClock, topic: AnyTopic, ...values: string[]): Promise<void> {
+  const beganMs = clock.now();
+  return untilTicking(clock, `[${values}] are left`, async () => {
+    const left = await valuesOf(topic);
+    expect(left, `after ${clock.now() - beganMs} ms of the test's clock`).toEqual(expect.arrayContaining(values));
+    return left.length === values.length;
+  });
+}
 
 async function withAdmin(kit: TestBroker, work: (admin: Admin) => Promise<unknown>): Promise<void> {
   const admin = new Kafka({ brokers: kit.brokers, logLevel: logLevel.NOTHING }).admin();
