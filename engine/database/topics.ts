@@ -1,4 +1,5 @@
 /** Creates, configures and opens the topics of an embedded store. */
+import { withSafeReplicas } from "../cluster/metadata/plans/library_replicas.ts";
 import { AlterOperation } from "../cluster/metadata/plans/plan_configs.ts";
 import { ConfigResourceType } from "../cluster/metadata/image.ts";
 import type { TopicImage } from "../cluster/metadata/image.ts";
@@ -31,7 +32,9 @@ export async function existingTopic(
       assignments: [],
       configs: Object.entries(configs).map(([key, value]) => ({ name: key, value })),
     };
-    const [created] = await store.createTopics([request], { validateOnly: false });
+    const [created] = await store.createTopics([withSafeReplicas(request, store.image, store.config)], {
+      validateOnly: false,
+    });
     const isUnderWay = created!.errorCode === ErrorCode.TOPIC_ALREADY_EXISTS;
     if (!isUnderWay) throwRefusal(`topic ${name}`, created!);
     topic = store.image.topic(name);

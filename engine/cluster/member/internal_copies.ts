@@ -15,6 +15,7 @@ import { INTERNAL_TOPICS, REMOTE_METADATA_TOPIC, SCHEMAS_TOPIC, isInternalTopic 
 import { minIsrOf } from "./self_fencing.ts";
 import type { ControllerRole } from "./controller_role.ts";
 import { failureUnitsOf } from "../metadata/plans/failure_domains.ts";
+import { SAFE_REPLICAS } from "../metadata/plans/library_replicas.ts";
 import { serviceCount } from "../metadata/plans/machines.ts";
 
 export interface InternalCopiesOptions {
@@ -26,7 +27,6 @@ export interface InternalCopiesOptions {
 
 const CLUSTER_TOPICS = [...INTERNAL_TOPICS, REMOTE_METADATA_TOPIC, SCHEMAS_TOPIC];
 const CHECK_MS = 500;
-const REPLICAS = 3;
 const IN_SYNC_MIN = 2;
 
 /**
@@ -87,7 +87,7 @@ export class InternalCopies {
 /** A copy on a further broker of the same service would fail together with the first. */
 function factorOf(image: MetadataImage): number {
   return Math.min(
-    REPLICAS,
+    SAFE_REPLICAS,
     serviceCount(image.brokers, (broker) => isUsable(image, broker)),
   );
 }
@@ -115,7 +115,7 @@ function isInSync({ partitions }: TopicImage, replicas: number): boolean {
 /** Raises min.insync.replicas for internal topics that require one replica and have three in sync. */
 function inSyncRecords(image: MetadataImage): MetadataRecord[] {
   return internalTopics(image)
-    .filter((topic) => isInSync(topic, REPLICAS) && minIsrOf(image, topic) < IN_SYNC_MIN)
+    .filter((topic) => isInSync(topic, SAFE_REPLICAS) && minIsrOf(image, topic) < IN_SYNC_MIN)
     .map(({ name }) => configRecord(ConfigResourceType.TOPIC, name, MIN_ISR_CONFIG, String(IN_SYNC_MIN)));
 }
 

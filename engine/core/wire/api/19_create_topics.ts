@@ -6,7 +6,7 @@
  *    5  the answer tells counts and configs (KIP-525);  6: may be throttled (KIP-599)
  *    7  the answer tells the topic id (KIP-516)
  *
- * `recoveredId` and `recoveries` are Millrace's, for `millrace recover-topics`.
+ * `recoveredId` and `recoveries` are Millrace's, for `millrace recover-topics`. So is `isOfLibrary`.
  */
 import {
   array,
@@ -38,6 +38,7 @@ export const createTopicsRequest = message({
       configs: array({ name: string(), value: nullableString() }),
       recoveredId: uuid({ versions: "7+", tag: OWN_TAGS_FROM }),
       recoveries: int16({ versions: "7+", tag: OWN_TAGS_FROM + 1 }),
+      isOfLibrary: bool({ versions: "7+", tag: OWN_TAGS_FROM + 2 }),
     }),
     timeoutMs: int32({ default: 60000 }),
     validateOnly: bool({ default: false }),

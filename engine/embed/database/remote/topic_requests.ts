@@ -51,6 +51,7 @@ export async function createTopic(
     replicationFactor: BROKER_DEFAULT,
     assignments: [],
     configs,
+    isOfLibrary: true,
   };
   for (;;) {
     await operation.callAny(async (client) => {

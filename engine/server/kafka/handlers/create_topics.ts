@@ -3,6 +3,7 @@
  * own. -1 partitions or replicas mean the broker's defaults, in any version. The rules are the
  * controller's (cluster/metadata/plans/plan_topics.ts); an answer says success once the record is durable.
  */
+import { withSafeReplicas } from "../../../cluster/metadata/plans/library_replicas.ts";
 import { createTopicsRequest, createTopicsResponse } from "../../../core/wire/api/19_create_topics.ts";
 import { findApi } from "../../../core/wire/apis.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
@@ -31,6 +32,7 @@ async function handle(
     if (assignments.length > 0) return assignments.length;
     return numPartitions > 0 ? numPartitions : store.config.number("num.partitions");
   });
-  const topics = await store.createTopics(granted, { validateOnly });
+  const wanted = granted.map((one) => (one.isOfLibrary ? withSafeReplicas(one, store.image, store.config) : one));
+  const topics = await store.createTopics(wanted, { validateOnly });
   return { topics: [...topics, ...refused.map(({ name }) => ({ name, ...OVER_QUOTA, configs: null }))] };
 }
