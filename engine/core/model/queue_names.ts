@@ -27,6 +27,11 @@ export function queueOfState(topic: string): string | null {
   return topic.startsWith(STATE_PREFIX) ? topic.slice(STATE_PREFIX.length) : null;
 }
 
+/** The queue that has this topic, for its jobs or for its state. */
+export function queueOwning(topic: string): string | null {
+  return queueOf(topic) ?? queueOfState(topic);
+}
+
 /** The configs without which a topic of a queue would lose jobs. */
 export function requiredConfigsOf(topic: string): [string, string][] {
   return Object.entries(queueOf(topic) !== null ? KEEP_JOBS : queueOfState(topic) !== null ? KEEP_STATE : {});

@@ -1,5 +1,5 @@
 /** Validates the path and the headers of a request. Each function throws HttpRefusal. */
-import { queueOf, queueOfState } from "../../core/model/queue_names.ts";
+import { queueOwning } from "../../core/model/queue_names.ts";
 import {
   INTERNAL_TOPICS,
   METADATA_TOPIC_NAME,
@@ -40,7 +40,7 @@ export function nameOf(path: string, query: URLSearchParams | null): StreamName 
     throw new HttpRefusal(501, "subscriptions are not supported: read with live=sse, or use a consumer group");
   }
   if (!TOPIC.test(topic)) throw new HttpRefusal(400, 'write the topic with letters, digits, ".", "_" and "-"');
-  if (RESERVED_TOPICS.has(topic) || (queueOf(topic) ?? queueOfState(topic)) !== null) {
+  if (RESERVED_TOPICS.has(topic) || queueOwning(topic) !== null) {
     throw new HttpRefusal(403, `${topic} is an internal topic: choose another name`);
   }
   const partition = query?.get("partition") ?? null;

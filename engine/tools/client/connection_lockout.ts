@@ -6,8 +6,8 @@ import { canonicalHost, parseListener } from "../../core/config/listener.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { describeConfigsRequest, describeConfigsResponse } from "../../core/wire/api/32_describe_configs.ts";
 
-/** The web UI holds up to five connections to a broker for a user, and a command up to four. */
-const CONNECTIONS_MIN = 10;
+/** A user of the web UI holds about a dozen connections to a broker, and a command up to seven. */
+const CONNECTIONS_MIN = 20;
 const TOTAL = "max.connections";
 const PER_ADDRESS = "max.connections.per.ip";
 const OVERRIDES = "max.connections.per.ip.overrides";

@@ -1,4 +1,4 @@
-import { jobsTopicOf, queueOf, queueOfState, stateTopicOf } from "../../core/model/queue_names.ts";
+import { jobsTopicOf, queueOwning, stateTopicOf } from "../../core/model/queue_names.ts";
 
 export interface ListedQueue {
   readonly name: string;
@@ -8,8 +8,8 @@ export interface ListedQueue {
 
 /** The job queues that these topics belong to, sorted by name. */
 export function queuesAmong(topics: readonly string[]): ListedQueue[] {
-  const own = new Set(topics.filter((topic) => (queueOf(topic) ?? queueOfState(topic)) !== null));
-  const names = new Set(own.values().map((topic) => queueOf(topic) ?? queueOfState(topic)!));
+  const own = new Set(topics.filter((topic) => queueOwning(topic) !== null));
+  const names = new Set(own.values().map((topic) => queueOwning(topic)!));
   return [...names]
     .sort()
     .map((name) => ({

@@ -40,7 +40,6 @@ import settings from "./browser/settings.ts" with { type: "text" };
 import subjects from "./browser/subjects.ts" with { type: "text" };
 import topic from "./browser/topic.ts" with { type: "text" };
 import topics from "./browser/topics.ts" with { type: "text" };
-import unanswered from "./browser/unanswered.ts" with { type: "text" };
 import walks from "./browser/walks.ts" with { type: "text" };
 import icon from "./browser/icon.svg" with { type: "text" };
 import index from "./browser/index.html" with { type: "text" };
@@ -87,7 +86,6 @@ export const SCRIPTS = {
   subjects,
   topic,
   topics,
-  unanswered,
   walks,
 };
 

@@ -1,4 +1,3 @@
-import { erasureIdOf } from "../../cluster/metadata/configs/topic_configs.ts";
 import type { TopicImage } from "../../cluster/metadata/image.ts";
 import { READ_TOPIC } from "../../server/security/needs.ts";
 import { requestTurn } from "../../server/kafka/turns.ts";
@@ -6,7 +5,7 @@ import { EARLIEST } from "../client/offsets.ts";
 import type { ApiRequest } from "./browser/api.ts";
 import type { MessagePlace } from "./browser/message_api.ts";
 import { offsetsOf } from "./leaders.ts";
-import { fetchBatches } from "./records.ts";
+import { erasuresFrom, fetchBatches } from "./records.ts";
 import { topicFor, unheard } from "./request_context.ts";
 import type { RequestContext } from "./request_context.ts";
 
@@ -21,7 +20,6 @@ export async function findDeleted(context: RequestContext, request: ApiRequest<"
     const start = starts[at];
     if (start === null) continue;
     deleted.push(...places.filter(({ offset }) => offset < start));
-    if (erasureIdOf(context.image, topic.id) === null) continue;
     const kept = places.filter(({ offset }) => offset >= start);
     deleted.push(...((await erasedAmong(context, topic, kept).catch(unheard)) ?? []));
   }
@@ -34,6 +32,7 @@ async function erasedAmong(
   topic: TopicImage,
   places: readonly MessagePlace[],
 ): Promise<MessagePlace[]> {
+  if (places.length === 0 || (await erasuresFrom(context, topic, places[0])) === null) return [];
   const erased: MessagePlace[] = [];
   let shown = new Set<number>();
   let readTo = 0;

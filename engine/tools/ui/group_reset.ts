@@ -1,5 +1,4 @@
 import { DESCRIBE_TOPIC, READ_GROUP, READ_TOPIC } from "../../server/security/needs.ts";
-import { UsageError } from "../../core/model/errors.ts";
 import { commit } from "../client/group_commit.ts";
 import { committedOffsets } from "../client/groups.ts";
 import type { DescribedGroup } from "../client/groups.ts";
@@ -8,7 +7,7 @@ import type { OffsetLookup } from "../client/offset_reset.ts";
 import type { ApiRequest, ResetPlan } from "./browser/api.ts";
 import { existingGroup } from "./groups.ts";
 import { keyOf, offsetsOf } from "./leaders.ts";
-import { Refusal } from "./refusal.ts";
+import { Refusal, asBadRequest } from "./refusal.ts";
 import { may, requirePermission, topicFor } from "./request_context.ts";
 import type { RequestContext } from "./request_context.ts";
 import { placesOf } from "./topics.ts";
@@ -22,9 +21,7 @@ export async function previewReset(context: RequestContext, request: ApiRequest<
   const committed = all.filter((one) => may(context, DESCRIBE_TOPIC, one.topic));
   const places = topic === null ? committed : placesOf(topicFor(context, DESCRIBE_TOPIC, topic));
   if (places.length === 0) throw new Refusal("bad", "the group has no offsets that you may see: enter a topic");
-  const moves = await planReset(places, committed, request, lookupOf(context)).catch((error: unknown) => {
-    throw error instanceof UsageError ? new Refusal("bad", error.message) : error;
-  });
+  const moves = await planReset(places, committed, request, lookupOf(context)).catch(asBadRequest);
   const countOf = (name: string): number => image.topic(name)?.partitions.length ?? 0;
   const withIds = moves.map((move) => ({ ...move, topicId: image.topic(move.topic)!.id }));
   return { moves: withIds, warning: topic === null ? await uncommittedWarning(committed, countOf) : null };

@@ -2,7 +2,7 @@ import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
 import { partitionOfKey } from "../../cluster/client/partitioner.ts";
 import { plainBatch } from "../../core/model/records.ts";
 import type { RecordInput, StoredRecord } from "../../core/model/records.ts";
-import { KafkaError, UsageError } from "../../core/model/errors.ts";
+import { KafkaError } from "../../core/model/errors.ts";
 import { crc32 } from "../../io/crypto/crc32.ts";
 import { scans } from "../../io/scans.ts";
 import { WRITE_TOPIC } from "../../server/security/needs.ts";
@@ -13,7 +13,7 @@ import type { RegisteredSchema } from "../client/registry/registry_client.ts";
 import type { ApiResponse } from "./browser/api.ts";
 import type { Encoding, NewMessage } from "./browser/message_api.ts";
 import { recordAt } from "./records.ts";
-import { Refusal } from "./refusal.ts";
+import { Refusal, asBadRequest } from "./refusal.ts";
 import { topicFor } from "./request_context.ts";
 import type { RequestContext } from "./request_context.ts";
 import { clientOf, schemaOfSubject } from "./subjects.ts";
@@ -105,7 +105,7 @@ function encoded(
   try {
     return withEncoded(record, part, json, writerOf(schema, message === "" ? undefined : message));
   } catch (error) {
-    throw error instanceof UsageError ? new Refusal("bad", error.message) : error;
+    return asBadRequest(error);
   }
 }
 

@@ -2,7 +2,7 @@ import { findErrorMessage } from "../../cluster/client/error_message.ts";
 import type { TopicImage } from "../../cluster/metadata/image.ts";
 import { isRegistryTopic } from "../../cluster/metadata/registry_topic.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
-import { queueOf, queueOfState } from "../../core/model/queue_names.ts";
+import { queueOwning } from "../../core/model/queue_names.ts";
 import { REMOTE_METADATA_TOPIC, SCHEMAS_TOPIC, isInternalTopic } from "../../core/model/topic_name.ts";
 import { deleteRecordsRequest, deleteRecordsResponse } from "../../core/wire/api/21_delete_records.ts";
 import { DELETE_TOPIC } from "../../server/security/needs.ts";
@@ -71,7 +71,7 @@ function purgeable(context: RequestContext, name: string, partition: number | nu
   if (isInternalTopic(name) || name === REMOTE_METADATA_TOPIC) {
     throw new Refusal("bad", `${name} holds the cluster's own state and cannot be purged`);
   }
-  const queue = queueOf(name) ?? queueOfState(name);
+  const queue = queueOwning(name);
   if (queue !== null) throw new Refusal("bad", `${name} holds the jobs of the queue ${queue} and cannot be purged`);
   const isCompacted = !context.broker.store.logConfigOf(topic).cleanupPolicy.includes("delete");
   // An external registry keeps its schemas under the same name.

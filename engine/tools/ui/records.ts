@@ -7,10 +7,11 @@ import type { StoredRecord } from "../../core/model/records.ts";
 import { Turn } from "../../io/async/turn.ts";
 import { scans } from "../../io/scans.ts";
 import { fetchBytes } from "../client/fetch_partitions.ts";
+import type { Erasures } from "../../storage/erasure/erasures.ts";
 import { pendingErasures, shownRecords } from "../../database/erasure/pending_erasures.ts";
 import type { Decoding, Part } from "../client/registry/record_codec.ts";
 import type { ApiRequest } from "./browser/api.ts";
-import type { Decoding as ShownDecoding, WholeMessage } from "./browser/message_api.ts";
+import type { Decoding as ShownDecoding, MessagePlace, WholeMessage } from "./browser/message_api.ts";
 import { lookUpKey } from "./key_lookup.ts";
 import { MessageDecoder } from "./message_decoder.ts";
 import { Refusal } from "./refusal.ts";
@@ -52,10 +53,7 @@ export async function fetchBatches(context: RequestContext, reading: Reading, at
   const client = await context.cluster.broker(topic.partitions[partition].leader);
   const tools = { codecs: context.broker.codecs, crc32c: scans().crc32c, unpackedBytesMax: UNPACKED_BYTES_MAX };
   const options = { ...tools, committedOnly: committed, waitMs: 0, partitionBytes: bytesMax };
-  const { image, nodeId } = context.broker.store;
-  // Another leader may know of a topic's first erasure before this node does.
-  const mayHaveErasures = topic.partitions[partition].leader !== nodeId || erasureIdOf(image, topic.id) !== null;
-  const erasures = mayHaveErasures ? await pendingErasures(client, { topic, partition, from: offset }) : null;
+  const erasures = await erasuresFrom(context, topic, reading);
   // The index has only committed records.
   const indexed =
     only !== null && committed ? await lookUpKey(client, { ...only, topic, partition, from: offset }) : null;
@@ -84,6 +82,18 @@ export async function fetchBatches(context: RequestContext, reading: Reading, at
     };
     return { from: baseOffsetOf(bytes, span.start), to: nextOffsetOf(bytes, span.start), open };
   });
+}
+
+/** Null if the topic has never had an erasure. Another leader may know of the first before this node does. */
+export async function erasuresFrom(
+  context: RequestContext,
+  topic: TopicImage,
+  { offset, partition }: MessagePlace,
+): Promise<Erasures | null> {
+  const { image, nodeId } = context.broker.store;
+  const { leader } = topic.partitions[partition];
+  if (leader === nodeId && erasureIdOf(image, topic.id) === null) return null;
+  return pendingErasures(await context.cluster.broker(leader), { topic, partition, from: offset });
 }
 
 /** A batch that was read for a key has other keys too, unless it comes from the index. */

@@ -1,3 +1,5 @@
+import { UsageError } from "../../core/model/errors.ts";
+
 const STATUS = {
   bad: "400 Bad Request",
   stranger: "401 Unauthorized",
@@ -16,4 +18,9 @@ export class Refusal extends Error {
     super(message);
     this.status = STATUS[kind];
   }
+}
+
+/** A `catch` handler for code that the commands share, where a UsageError means that the user's input is wrong. */
+export function asBadRequest(error: unknown): never {
+  throw error instanceof UsageError ? new Refusal("bad", error.message) : error;
 }

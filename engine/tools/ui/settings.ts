@@ -5,7 +5,6 @@ import { ConfigResourceType } from "../../cluster/metadata/image.ts";
 import { findBrokerConfig } from "../../core/config/broker_config_table.ts";
 import { ConfigSource } from "../../core/config/config_definition.ts";
 import { plainNumber } from "../../core/config/typed_quantity.ts";
-import { UsageError } from "../../core/model/errors.ts";
 import { describeConfigsRequest, describeConfigsResponse } from "../../core/wire/api/32_describe_configs.ts";
 import {
   incrementalAlterConfigsRequest,
@@ -22,7 +21,7 @@ import { refuseLockout } from "../client/connection_lockout.ts";
 import type { ApiRequest } from "./browser/api.ts";
 import type { Resource, Setting, SettingChange, SettingPlan } from "./browser/settings_api.ts";
 import { brokersOf } from "./nodes.ts";
-import { Refusal } from "./refusal.ts";
+import { Refusal, asBadRequest } from "./refusal.ts";
 import { requirePermission } from "./request_context.ts";
 import type { RequestContext } from "./request_context.ts";
 import { risksOfChange } from "./setting_risks.ts";
@@ -108,9 +107,7 @@ async function requireWayBack(context: RequestContext, change: SettingChange): P
   const values = new Map([[change.setting, change.value]]);
   const ofBroker = { nodeId: ownerOf(context, change), isForAll: change.kind === "cluster", values };
   const address = ofBroker.nodeId === context.broker.store.nodeId ? context.link.ownAddress : null;
-  await atOwner(context, change, "", (client) => refuseLockout(client, ofBroker, address)).catch((error: unknown) => {
-    throw error instanceof UsageError ? new Refusal("bad", error.message) : error;
-  });
+  await atOwner(context, change, "", (client) => refuseLockout(client, ofBroker, address)).catch(asBadRequest);
 }
 
 export async function changeSetting(context: RequestContext, change: ApiRequest<"set">): Promise<void> {

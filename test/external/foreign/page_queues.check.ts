@@ -12,8 +12,8 @@ import { untilAborted, untilCounts } from "../../support/connection/queue_contra
 import { Nodes, eventually } from "../../support/node/nodes.ts";
 import { CHROMIUM, startChromium } from "../../support/page/chromium.ts";
 import { DESK, driverOf } from "../../support/page/driver.ts";
-import { LAUNCHED, Site, WAIT_MS, settings, startSite } from "../../support/page/site.ts";
-import { Program } from "../../support/programs/process.ts";
+import { LAUNCHED, LIST, Site, WAIT_MS, settings, startSite } from "../../support/page/site.ts";
+import { Program, freePort } from "../../support/programs/process.ts";
 
 setDefaultTimeout(WAIT_MS);
 const MARKUP = "<img src=x>";
@@ -188,6 +188,27 @@ describe.skipIf(CHROMIUM === null)("job queues in a browser", () => {
     expect(await bob.refusal("retryDead", { ...all, count: 1 })).toMatch(/^403.*transactional IDs/);
     await grant("--transactional-id millrace- --resource-pattern-type prefixed --operation Write");
     expect(await bob.call("retryDead", { ...all, count: 1 })).toEqual({ count: 1 });
+  });
+
+  test("the lowest connection limit that is accepted leaves the UI working, and able to take it back", async () => {
+    const { site: own } = await startSite(
+      join(root, "limited"),
+      ["--page-port", "0", "--port", String(freePort())],
+      LAUNCHED,
+    );
+    {
+      await using other = await connect(`kafka://${own.broker}`);
+      await bury(await other.queue<string>("mail"), ["ann"]);
+    }
+    const limit = { kind: "cluster", name: "", setting: "max.connections.per.ip", acceptsRisks: true } as const;
+    expect(await own.refusal("set", { ...limit, value: "19" })).toContain("would lock out");
+    await own.call("set", { ...limit, value: "20" });
+    await own.create("orders", 3);
+    await own.write("orders", [[{ key: "k", value: "v" }]]);
+    await Promise.all([own.call("cluster", {}), own.call("groups", LIST), own.walk("orders")]);
+    expect(await own.call("retryDead", { queue: "mail", id: null, count: 1 })).toEqual({ count: 1 });
+    expect(await printed(["queues", "-b", own.broker])).toContain("mail");
+    await own.call("set", { ...limit, value: null });
   });
 
   test("a queue whose broker is down has unknown counts, and recovers", async () => {

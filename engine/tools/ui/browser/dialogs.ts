@@ -56,6 +56,7 @@ export function changeDialog(
   content: Child,
   action: HTMLButtonElement,
   make: () => Promise<string>,
+  doubt: string = "The change may have been made: check before you repeat it.",
 ): void {
   const token = tokenField();
   const prompt = h("div.stack");
@@ -70,7 +71,7 @@ export function changeDialog(
     "",
     form([content, prompt], action, async () => {
       if (prompt.hasChildNodes()) await token.check();
-      toast(await make().catch(asUnknownOutcome));
+      toast(await make().catch((error: unknown) => asUnknownOutcome(error, doubt)));
       dialog.close();
     }),
   );
@@ -78,9 +79,9 @@ export function changeDialog(
   events.addEventListener("session", follow);
 }
 
-function asUnknownOutcome(error: unknown): never {
+function asUnknownOutcome(error: unknown, doubt: string): never {
   if (!(error instanceof NoResponse)) throw error;
-  throw new Error(`${error.message} The change may have been made: check before you repeat it.`);
+  throw new Error(`${error.message} ${doubt}`);
 }
 
 export function deleteDialog(name: string, loss: string, remove: () => Promise<void>): void {

@@ -10,7 +10,6 @@ import { PartInput } from "./part_input.ts";
 import { failure, field, table } from "./parts.ts";
 import { ProduceTarget } from "./produce_target.ts";
 import { call } from "./server.ts";
-import { ifUnanswered } from "./unanswered.ts";
 
 const HEADERS_MAX = 1_000;
 const DOUBT = "It may have been written: look at the topic before you send it again.";
@@ -60,9 +59,7 @@ export function produceDialog(topic: string, done: () => void, source: Source | 
       keyEncoding: key.encoding,
       valueEncoding: value.encoding,
       original: source && { topic, partition: source.partition, offset: source.offset, time: source.time, keeps },
-    })
-      .catch(ifUnanswered(DOUBT))
-      .finally(done);
+    }).finally(done);
     const other = place.topic === topic ? "" : ` of ${place.topic}`;
     return `Written to partition ${written.partition}${other} at offset ${written.offset}.`;
   };
@@ -79,6 +76,7 @@ export function produceDialog(topic: string, done: () => void, source: Source | 
     ],
     h("button.primary", {}, "Send"),
     send,
+    DOUBT,
   );
 }
 

@@ -1,39 +1,32 @@
 import type { PurgePlan, PurgeRange } from "./message_api.ts";
 import { changeDialog } from "./dialogs.ts";
-import { h, show } from "./dom.ts";
+import { h } from "./dom.ts";
 import type { Child } from "./dom.ts";
 import { partitionNumber } from "./form_values.ts";
 import { count, counted } from "./format.ts";
-import { failure, field, loading, notice, table } from "./parts.ts";
+import { field, notice, previewer, table } from "./parts.ts";
 import { chosen } from "./place.ts";
 import { call } from "./server.ts";
-import { ifUnanswered } from "./unanswered.ts";
 
 const DOUBT = "The messages may have been purged. It is safe to try again.";
 
 /** Deletes exactly the offsets in the preview, so messages that arrive meanwhile stay. */
 export function purgeDialog(topic: string, done: () => void): void {
   const action = h("button.danger", {}, "Purge permanently");
-  const preview = h("div.stack.preview");
   let plan: PurgePlan | null = null;
-  let newest = 0;
   const enable = (): void => void (action.disabled = typed.value !== topic || (plan?.ranges.length ?? 0) === 0);
-  const fetchPlan = async (): Promise<PurgePlan> => {
+  const preview = previewer(action, async (isNewest) => {
     // A number field gives other text as an empty value, which would mean all partitions.
     const text = partition.validity.badInput ? "NaN" : partition.value;
-    return call("planPurge", { topic, partition: partitionNumber(text) });
-  };
-  const replan = async (): Promise<void> => {
-    const own = ++newest;
+    const planned = await call("planPurge", { topic, partition: partitionNumber(text) });
+    if (!isNewest()) return null;
+    plan = { ...planned, ranges: planned.ranges.filter(({ end, start }) => start < end) };
+    enable();
+    return previewOf(plan.ranges);
+  });
+  const replan = (): void => {
     plan = null;
-    enable();
-    show(preview, loading());
-    const [result] = await Promise.allSettled([fetchPlan()]);
-    if (own !== newest) return;
-    if (result.status === "rejected") return show(preview, failure(result.reason));
-    plan = { ...result.value, ranges: result.value.ranges.filter(({ end, start }) => start < end) };
-    show(preview, previewOf(plan.ranges));
-    enable();
+    preview.refresh();
   };
   const typed = h("input", { autocomplete: "off", oninput: enable });
   const partition = h("input", {
@@ -43,19 +36,18 @@ export function purgeDialog(topic: string, done: () => void): void {
     value: chosen("partition"),
     oninput: replan,
   });
-  void replan();
+  replan();
   changeDialog(
     `Purge ${topic}`,
-    [field("Partition", partition), preview, field("Type its name", typed)],
+    [field("Partition", partition), preview.element, field("Type its name", typed)],
     action,
     async () => {
       if (plan === null || typed.value !== topic) throw new Error("Check the preview, and type the topic's name.");
       const { ranges } = plan;
-      await call("purge", { topic, ...plan })
-        .catch(ifUnanswered(DOUBT))
-        .finally(done);
+      await call("purge", { topic, ...plan }).finally(done);
       return `${counted(totalOf(ranges), "message")} purged.`;
     },
+    DOUBT,
   );
 }
 

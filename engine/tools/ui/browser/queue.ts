@@ -1,8 +1,8 @@
 import { changeDialog } from "./dialogs.ts";
-import { h, show } from "./dom.ts";
+import { h } from "./dom.ts";
 import type { Child } from "./dom.ts";
 import { count, counted, moment } from "./format.ts";
-import { button, failure, figures, heading, live, loading, notice, pageOf, pagedTable } from "./parts.ts";
+import { button, failure, figures, heading, live, notice, pageOf, pagedTable, previewer } from "./parts.ts";
 import type { Column } from "./parts.ts";
 import { chosen, linkTo } from "./place.ts";
 import type { DeadJobRow, DeadSelection, Excerpt } from "./queue_api.ts";
@@ -96,21 +96,19 @@ function deadDetails(queue: string, rows: readonly DeadJobRow[]): Child {
 /** Retries only if the number of jobs is still that of the preview. */
 function retryDialog(selection: DeadSelection, done: () => void): void {
   const action = h("button.primary", { disabled: true }, "Retry");
-  const preview = h("div", {}, loading());
   let planned = 0;
-  const plan = async (): Promise<void> => {
-    const [result] = await Promise.allSettled([call("planRetry", selection)]);
-    planned = result.status === "fulfilled" ? result.value.count : 0;
+  const preview = previewer(action, async () => {
+    planned = (await call("planRetry", selection)).count;
     action.disabled = planned === 0;
-    show(preview, result.status === "fulfilled" ? previewOf(planned) : failure(result.reason));
-  };
-  void plan();
+    return previewOf(planned);
+  });
+  preview.refresh();
   const jobs = selection.id === null ? "dead jobs" : `job ${selection.id}`;
-  changeDialog(`Retry ${jobs} of ${selection.queue}`, preview, action, async () => {
+  changeDialog(`Retry ${jobs} of ${selection.queue}`, preview.element, action, async () => {
     try {
       return `${counted((await call("retryDead", { ...selection, count: planned })).count, "job")} retried.`;
     } catch (error) {
-      void plan();
+      preview.refresh();
       throw error;
     } finally {
       done();
