@@ -2,7 +2,7 @@
  * The network scenarios as data: what the generator does, what runs beside the broker as a floor, and the
  * goal. Scenarios of another shape (start, heap, cold, embed) have files of their own.
  */
-import { ROOM_BYTES } from "../../engine/io/reactor/send_room.ts";
+import { SEND_BUFFER_BYTES } from "../../engine/io/reactor/send_buffers.ts";
 import type { Goal, Peer } from "./lines.ts";
 import type { Figures } from "./measurement.ts";
 import type { Program } from "./native_build.ts";
@@ -62,7 +62,7 @@ const PRODUCE_CPU_OF_FLOOR = atMost("cpuSecondsPerGib", 1.6, "floor");
 const FETCH_OF_FLOOR = atLeast("megabytesPerSecond", 0.95, "floor");
 const FETCH_ALONE_OF_FLOOR = atLeast("megabytesPerSecond", 0.8, "floor");
 /** The socket options of the floor are those that the broker gives a reader of large answers. */
-const ROOMY = ["--send-buffer", String(ROOM_BYTES)];
+const ROOMY = ["--send-buffer", String(SEND_BUFFER_BYTES)];
 
 function produce(
   name: string,

@@ -64,7 +64,7 @@ function measure(title: string, decide: (at: number) => unknown): void {
 
 const settings = { superUsers: new Set<string>(), isAllowedWithoutAcl: false };
 const authorizer = new Authorizer(settings, () => image, SILENT_LOGGER);
-const rights = authorizer.rightsOf({ type: "User", name: "team-1" }, "10.0.0.1");
+const rights = authorizer.permissionsOf({ type: "User", name: "team-1" }, "10.0.0.1");
 const own = names.filter((_, at) => at % TEAMS === 1);
 
 console.log(`${records.length} ACLs taken up in ${followedMs.toFixed(1)} ms`);

@@ -5,8 +5,8 @@
 import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";
 import { USERS } from "../../test/support/broker/secured.ts";
-import { STRANGERS } from "../../test/support/broker/strangers.ts";
-import type { Stranger } from "../../test/support/broker/strangers.ts";
+import { RAW_CLIENTS } from "../../test/support/broker/raw_clients.ts";
+import type { RawClient } from "../../test/support/broker/raw_clients.ts";
 import { identityProvider } from "../../test/support/identity_provider.ts";
 import { newDir } from "../load/targets.ts";
 import { SLICE_MS, load, newTopic, startSecured } from "./sides.ts";
@@ -23,7 +23,7 @@ export async function strangers(run: Run): Promise<void> {
     "sasl.enabled.mechanisms": "PLAIN,OAUTHBEARER",
     "listener.name.sasl_ssl.plain.sasl.jaas.config": USERS,
   };
-  for (const [name, stranger] of Object.entries(STRANGERS)) {
+  for (const [name, stranger] of Object.entries(RAW_CLIENTS)) {
     const target = await startSecured(run, "millrace", "SASL_SSL", properties);
     const kibEach = await memoryOfEach(target, stranger);
     run.tell(`stranger: ${name}`, { kibEach, ...(await delayOfOthers(run, target, stranger)) });
@@ -31,7 +31,7 @@ export async function strangers(run: Run): Promise<void> {
   }
 }
 
-async function memoryOfEach({ pid, securedPort }: SecuredTarget, stranger: Stranger): Promise<number> {
+async function memoryOfEach({ pid, securedPort }: SecuredTarget, stranger: RawClient): Promise<number> {
   const sockets: Socket[] = [];
   const kibWith = async (count: number) => {
     for (let made = 0; made < count; made++) sockets.push(await stranger(securedPort));
@@ -43,7 +43,7 @@ async function memoryOfEach({ pid, securedPort }: SecuredTarget, stranger: Stran
   return (after - before) / HELD;
 }
 
-async function delayOfOthers({ rounds }: Run, target: SecuredTarget, stranger: Stranger) {
+async function delayOfOthers({ rounds }: Run, target: SecuredTarget, stranger: RawClient) {
   const topic = await newTopic(target);
   const p99 = async () => (await load({ target, port: target.port }, { ...PRODUCER, topic })).latencyUs.p99;
   await p99();

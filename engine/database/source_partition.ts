@@ -9,7 +9,7 @@ export interface SourcePartition extends ReadableLog {
   readonly log: Pick<
     Log,
     "dir" | "disk" | "logStartOffset" | "logEndOffset" | "readableSegments" | "isCompactedBeyond"
-  > & { readonly compaction: Pick<Log["compaction"], "recopyCount" | "settledSwapCount"> };
+  > & { readonly compaction: Pick<Log["compaction"], "recopyCount" | "finishedSwapCount"> };
   /** Only in the owner. */
   readonly onAppend?: Partition["onAppend"];
   /** Only in another process: takes in what the owner has changed. */

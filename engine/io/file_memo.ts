@@ -24,7 +24,7 @@ export class FileMemo<Value> {
   readonly #options: FileMemoOptions<Value>;
   #known: { readonly value: Value; readonly facts: Facts; readonly untilMs: number } | null = null;
   /** The last facts, and when the tick of their mtimes is over. A file server's clock need not agree with ours. */
-  #seen: { readonly facts: Facts; readonly settledMs: number } | null = null;
+  #seen: { readonly facts: Facts; readonly stableAtMs: number } | null = null;
 
   constructor(options: FileMemoOptions<Value>) {
     this.#options = options;
@@ -45,11 +45,11 @@ export class FileMemo<Value> {
     this.forget();
     const facts = this.#stat();
     if (this.#seen === null || !areSame(facts, this.#seen.facts)) {
-      this.#seen = { facts, settledMs: clock.monotonicMs() + tickMsOf(facts) };
+      this.#seen = { facts, stableAtMs: clock.monotonicMs() + tickMsOf(facts) };
     }
-    const isSettled = clock.monotonicMs() >= this.#seen.settledMs;
+    const isStable = clock.monotonicMs() >= this.#seen.stableAtMs;
     const value = load();
-    if (isSettled) this.#known = { value, facts, untilMs: clock.monotonicMs() + trustMs };
+    if (isStable) this.#known = { value, facts, untilMs: clock.monotonicMs() + trustMs };
     return value;
   }
 

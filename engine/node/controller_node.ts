@@ -203,8 +203,8 @@ export class ControllerNode {
   }
 
   /** The security settings of the listeners that authenticate or encrypt. */
-  get gates(): ControllerListener["gates"] {
-    return this.#listener.gates;
+  get listenerAuth(): ControllerListener["listenerAuth"] {
+    return this.#listener.listenerAuth;
   }
 
   problems(): Iterable<Problem> {

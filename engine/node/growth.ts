@@ -113,7 +113,7 @@ export class Growth {
   /** The name, or else the address, that clients use for this machine, as far as the certificate shows it. */
   async #certifiedHost(loopback: string): Promise<string | null> {
     const { config, net } = this.#options;
-    const identity = this.#broker.gates.get(nodeListener(config).name)?.tls?.identity;
+    const identity = this.#broker.listenerAuth.get(nodeListener(config).name)?.tls?.identity;
     if (identity === undefined) return null;
     const addresses = networkAddresses();
     for (const name of identity.hostNames) {

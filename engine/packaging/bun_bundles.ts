@@ -11,7 +11,7 @@
 import { join } from "node:path";
 import type { BuildConfig, BuildOutput, BunPlugin } from "bun";
 import { BUN_BUNDLE } from "../embed/bun_bundle.ts";
-import { buildScript } from "../tools/ui/page_script.ts";
+import { buildScript } from "../tools/ui/browser_script.ts";
 import { WITH_BUNDLED_PACKAGE } from "./bundled_package.ts";
 import { LaterPart } from "./later_part.ts";
 import type { PartRules } from "./later_part.ts";

@@ -24,7 +24,7 @@ export function builtWebUi(script: string): BunPlugin {
   return {
     name: "built web UI",
     setup(building) {
-      building.onLoad({ filter: /[\\/]ui[\\/]page_script\.ts$/ }, () => ({
+      building.onLoad({ filter: /[\\/]ui[\\/]browser_script\.ts$/ }, () => ({
         contents: `export const buildScript = async () => ${JSON.stringify(script)};`,
         loader: "js",
       }));

@@ -8,7 +8,7 @@ import { dirname, join } from "node:path";
 import type { BunPlugin } from "bun";
 import { stampBuild } from "../embed/build_stamp.cjs";
 import { recordCommit } from "../io/system/commit.ts";
-import { buildScript } from "../tools/ui/page_script.ts";
+import { buildScript } from "../tools/ui/browser_script.ts";
 import { bundleForBun } from "./bun_bundles.ts";
 import { WITH_BUNDLED_PACKAGE, bundledNotice } from "./bundled_package.ts";
 import {

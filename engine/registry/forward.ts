@@ -28,11 +28,12 @@ export function forward(
   const principal = caller === null ? "" : formatPrincipal(caller.principal);
   const value = { ...request, body: Buffer.from(request.body), principal, clientHost: caller?.host ?? "", seenOffset };
   // Responses come in order, and a read should not wait for a commit.
-  const lane = seenOffset >= 0 ? "registry replica" : request.method === "GET" ? "registry reads" : "registry writes";
+  const channel =
+    seenOffset >= 0 ? "registry replica" : request.method === "GET" ? "registry reads" : "registry writes";
   const giveUp = (): never => {
     throw new KafkaError(ErrorCode.REQUEST_TIMED_OUT, `broker ${brokerId} does not respond`);
   };
-  return lifetime.within(waitMs, store.peers!.call(brokerId, FORWARD, value, lane, 0), giveUp).then((response) => {
+  return lifetime.within(waitMs, store.peers!.call(brokerId, FORWARD, value, channel, 0), giveUp).then((response) => {
     const { body, errorCode, errorMessage, highWatermark, status } = response;
     if (errorCode === ErrorCode.NONE) return { status, body: new TextDecoder().decode(body), highWatermark };
     // The broker returns a code only if the request may be repeated.

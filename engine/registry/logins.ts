@@ -11,12 +11,12 @@ import { saltedPasswordOffLoop } from "../io/crypto/scram_keys.ts";
 import type { Logger } from "../io/logger.ts";
 import { watchCredential } from "../server/kafka/credential_watch.ts";
 import type { IsValid } from "../server/kafka/credential_watch.ts";
-import type { Gate, Mechanism, SaslRules } from "../server/kafka/guard.ts";
+import type { AuthSettings, Mechanism, SaslRules } from "../server/kafka/authenticator.ts";
 import type { HttpRequest } from "../server/net/http.ts";
 import { RegistryCode, RegistryError } from "./state/errors.ts";
 
 export interface LoginParts {
-  readonly gate: Gate;
+  readonly auth: AuthSettings;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -53,16 +53,16 @@ export class Logins {
   }
 
   async principalOf({ clientSubject, headers, remoteAddress: peer }: HttpRequest): Promise<Principal> {
-    const { gate, logger } = this.#parts;
-    const { sasl } = gate;
+    const { auth, logger } = this.#parts;
+    const { sasl } = auth;
     if (sasl === null) {
       if (clientSubject === null) return ANONYMOUS;
-      const name = gate.userOf(clientSubject);
+      const name = auth.userOf(clientSubject);
       if (name === null) throw unauthenticated("No rule of ssl.principal.mapping.rules matches the certificate");
       return { type: USER, name };
     }
     const header = headers.get("authorization");
-    if (header === undefined) throw unauthenticated(`Log in as a user of the broker's listener ${gate.listener}`);
+    if (header === undefined) throw unauthenticated(`Log in as a user of the broker's listener ${auth.listener}`);
     const login = await this.#loginOf(header, sasl, peer);
     if (login !== null) return { type: USER, name: login.user };
     logger.warn("a login to the schema registry failed", { peer });
@@ -71,7 +71,7 @@ export class Logins {
 
   /** For a port that passes a password on to the brokers. Null unless the header has a valid one. */
   async loginOf(header: string, peer: string): Promise<Login | null> {
-    const { sasl } = this.#parts.gate;
+    const { sasl } = this.#parts.auth;
     return sasl === null || !/^basic /i.test(header) ? null : this.#loginOf(header, sasl, peer);
   }
 
@@ -115,8 +115,8 @@ export class Logins {
 
   /** Plays the client's part against the listener's mechanism. Resolves to null if that refuses. */
   async #exchange(mechanism: Mechanism, credentials: Credentials): Promise<Login | null> {
-    const { clock, gate } = this.#parts;
-    const isUnchanged = watchCredential(gate, mechanism.name, "user" in credentials ? credentials.user : "");
+    const { clock, auth } = this.#parts;
+    const isUnchanged = watchCredential(auth, mechanism.name, "user" in credentials ? credentials.user : "");
     const exchange = mechanism.begin();
     let login: Login | null = null;
     const send = async (token: Uint8Array): Promise<Uint8Array> => {

@@ -4,7 +4,7 @@ import { SCHEMAS_TOPIC } from "../core/model/topic_name.ts";
 import { ignore, within } from "../io/async/wait.ts";
 import type { Cancel } from "../io/clock.ts";
 import type { RegistryCaller, RegistryRequest, RegistryResponse } from "../server/kafka/registry_service.ts";
-import type { Permissions } from "./api/permissions.ts";
+import type { RegistryPermissions } from "./api/permissions.ts";
 import { confirmIsr } from "./confirm_leader.ts";
 import { forward } from "./forward.ts";
 import { ReplicaCopy, needsLeader } from "./replica_copy.ts";
@@ -13,7 +13,7 @@ import { topicProblem } from "./schemas_topic.ts";
 
 export interface FallbackParts extends Omit<CopyParts, "partition" | "clusterId"> {
   readonly store: Store;
-  readonly permissionsOf: (caller: RegistryCaller | null) => Promise<Permissions>;
+  readonly permissionsOf: (caller: RegistryCaller | null) => Promise<RegistryPermissions>;
   /** This node leads, and has committed all that earlier leaders wrote. */
   readonly isLeading: () => boolean;
 }

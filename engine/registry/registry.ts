@@ -25,7 +25,7 @@ import { Authorizer } from "../server/security/authorizer.ts";
 import type { BatchRefusal } from "../storage/log/append_result.ts";
 import type { Partition } from "../storage/partition/partition.ts";
 import { errorResponse } from "./api/dispatch.ts";
-import { Permissions } from "./api/permissions.ts";
+import { RegistryPermissions } from "./api/permissions.ts";
 import { routeOf } from "./api/routes.ts";
 import { confirmLeader } from "./confirm_leader.ts";
 import { forward, unlessRepeatable } from "./forward.ts";
@@ -190,9 +190,9 @@ export class Registry implements RegistryService {
     return this.#fallback.respondAsReplica(request, caller, seenOffset);
   }
 
-  async #permissionsOf(caller: RegistryCaller | null): Promise<Permissions> {
+  async #permissionsOf(caller: RegistryCaller | null): Promise<RegistryPermissions> {
     if (caller !== null) await this.#authorizer?.catchUp(this.#parts.clock);
-    return new Permissions((caller && this.#authorizer?.rightsOf(caller.principal, caller.host)) ?? null);
+    return new RegistryPermissions((caller && this.#authorizer?.permissionsOf(caller.principal, caller.host)) ?? null);
   }
 
   async #adopt(): Promise<void> {

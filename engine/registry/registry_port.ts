@@ -75,8 +75,8 @@ export function openRegistryPort(
 ): RegistryPort {
   const { clock, logger } = broker;
   const host = options.host ?? defaultRegistryHost(listeners, options.listener)!;
-  const gate = broker.gates.get(registryListenerOf(listeners, options.listener));
-  const logins = gate && new (loadLogins().Logins)({ gate, clock, logger });
+  const auth = broker.listenerAuth.get(registryListenerOf(listeners, options.listener));
+  const logins = auth && new (loadLogins().Logins)({ auth, clock, logger });
   const names = [host, ...(options.names ?? []), ...Array.from(listeners.advertised.values(), (each) => each.host)];
   let waitingBytes = 0;
   const respond = async (request: HttpRequest): Promise<HttpResponse> => {
@@ -109,7 +109,7 @@ export function openRegistryPort(
       return httpResponse(request, errorResponse(error));
     }
   };
-  const tls = gate?.tls ?? null;
+  const tls = auth?.tls ?? null;
   // The port shares the process's descriptors with Kafka clients and segment files.
   const connectionsMax = Math.min(CONNECTIONS_MAX, Math.ceil(net.connectionsMax / 4));
   const http = {
@@ -122,7 +122,7 @@ export function openRegistryPort(
     ...(logins && { authenticate }),
   };
   const listener = listening(http, () => serveHttp(net, tls === null ? http : { ...http, tls }));
-  if (!isLoopback(host) && gate?.asks !== true) {
+  if (!isLoopback(host) && auth?.asks !== true) {
     logger.warn("the schema registry is reachable from other machines without authentication");
   }
   const address = formatHostAndPort(isAnyHost(host) ? "127.0.0.1" : host, listener.port);

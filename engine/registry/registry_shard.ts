@@ -10,7 +10,7 @@ import { recordRuns } from "../server/coordinators/runtime/state_batch.ts";
 import type { RegistryRequest, RegistryResponse } from "../server/kafka/registry_service.ts";
 import type { Partition } from "../storage/partition/partition.ts";
 import { dispatch } from "./api/dispatch.ts";
-import type { Permissions } from "./api/permissions.ts";
+import type { RegistryPermissions } from "./api/permissions.ts";
 import { WORK_MS_MAX } from "./pacer.ts";
 import type { Pacer } from "./pacer.ts";
 import { notPermitted } from "./state/errors.ts";
@@ -88,7 +88,7 @@ export class RegistryShard {
     return (await takeoverFindings(this.#scanContext(), null)).map(lineOf);
   }
 
-  async respond(request: RegistryRequest, permissions: Permissions): Promise<RegistryResponse> {
+  async respond(request: RegistryRequest, permissions: RegistryPermissions): Promise<RegistryResponse> {
     const { clusterId, pacer, partition } = this.#parts;
     const paced = pacer.within(WORK_MS_MAX);
     const shown = { isCommitted: false, isFixed: false };

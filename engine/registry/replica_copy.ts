@@ -10,7 +10,7 @@ import type { ReplayTarget } from "../server/coordinators/runtime/shard_load.ts"
 import type { RegistryRequest, RegistryResponse } from "../server/kafka/registry_service.ts";
 import type { Partition } from "../storage/partition/partition.ts";
 import { dispatch } from "./api/dispatch.ts";
-import type { Permissions } from "./api/permissions.ts";
+import type { RegistryPermissions } from "./api/permissions.ts";
 import { subjectOfPath } from "./api/routes.ts";
 import { WORK_MS_MAX } from "./pacer.ts";
 import type { Pacer } from "./pacer.ts";
@@ -69,7 +69,7 @@ export class ReplicaCopy {
   /** `confirm` rejects unless `standing` is current, which a broker that is cut off cannot know by itself. */
   async respond(
     request: RegistryRequest,
-    permissions: Permissions,
+    permissions: RegistryPermissions,
     standing: Standing,
     confirm: () => Promise<void>,
   ): Promise<RegistryResponse> {

@@ -15,16 +15,16 @@ export class Double extends WholeNode {
 
   /** `keepsAddresses`: it advertises the original's addresses, as a cloned machine does. */
   constructor(cluster: WholeCluster, original: WholeNode, { keepsAddresses = false, more = {} } = {}) {
-    const { brokerHost, controllerHost, id } = original.seat;
-    const seat = { id, brokerHost: brokerHost && `x${id}`, controllerHost: controllerHost && `y${id}` };
-    const theirs = cluster.propertiesOf(original.seat);
-    const own = cluster.propertiesOf(seat);
+    const { brokerHost, controllerHost, id } = original.identity;
+    const identity = { id, brokerHost: brokerHost && `x${id}`, controllerHost: controllerHost && `y${id}` };
+    const theirs = cluster.propertiesOf(original.identity);
+    const own = cluster.propertiesOf(identity);
     const properties = keepsAddresses
       ? { ...theirs, listeners: own["listeners"]!, "advertised.listeners": theirs["listeners"]! }
       : own;
     const exits: string[] = [];
     super(cluster.world, {
-      seat,
+      identity,
       config: configFrom({ ...properties, ...more }),
       logger: () => SILENT_LOGGER,
       opened() {},
@@ -34,7 +34,7 @@ export class Double extends WholeNode {
   }
 
   /** The first node of another cluster, which has the same cluster ID and node ID. */
-  static stranger(cluster: WholeCluster, id: number): Double {
+  static outsider(cluster: WholeCluster, id: number): Double {
     const more = {
       "process.roles": "broker,controller",
       listeners: `PLAINTEXT://x${id}:9092,CONTROLLER://y${id}:9093`,
@@ -42,10 +42,10 @@ export class Double extends WholeNode {
       "controller.quorum.bootstrap.servers": "",
       "controller.quorum.auto.join.enable": "false",
     };
-    const seat = { id, brokerHost: `x${id}`, controllerHost: `y${id}` };
-    const stranger = new Double(cluster, { seat } as WholeNode, { more });
-    stranger.format(numberedId(800));
-    return stranger;
+    const identity = { id, brokerHost: `x${id}`, controllerHost: `y${id}` };
+    const outsider = new Double(cluster, { identity } as WholeNode, { more });
+    outsider.format(numberedId(800));
+    return outsider;
   }
 
   override start(): Promise<void> {

@@ -193,7 +193,7 @@ export class Faults {
     this.#isCalm = true;
     this.#options.tell("calm");
     this.#options.cluster.world.network.mendAll();
-    this.#options.cluster.world.network.onAnswer = null;
+    this.#options.cluster.world.network.onResponse = null;
     for (const node of this.#options.cluster.machines) node.disk.lacksDescriptors = null;
     if (this.#hasThrottled) for (const node of this.#options.cluster.machines) node.throttleVolume(Infinity);
     for (const node of [...this.#down]) if (!node.isRunning) this.#bringBack(node);

@@ -36,7 +36,7 @@ export class History {
   }
 
   /** `logs` holds the records that a read_committed consumer sees at the end of the run, by partition. */
-  judge(logs: readonly (readonly Seen[])[]): void {
+  check(logs: readonly (readonly Seen[])[]): void {
     const places = new Map<string, Place>();
     logs.forEach((records, partition) => {
       for (const { offset, value } of records) {
@@ -46,12 +46,12 @@ export class History {
         places.set(value, { partition, offset });
       }
     });
-    this.#judgeAcknowledged(places);
-    this.#judgeTransactions(places);
-    this.#judgeRead(logs);
+    this.#checkAcknowledged(places);
+    this.#checkTransactions(places);
+    this.#checkRead(logs);
   }
 
-  #judgeAcknowledged(places: ReadonlyMap<string, Place>): void {
+  #checkAcknowledged(places: ReadonlyMap<string, Place>): void {
     for (const [value, told] of this.acknowledged) {
       const found = places.get(value);
       if (found === undefined) throw new Violation(`${value} was acknowledged at ${tell(told)}, and is lost`);
@@ -60,7 +60,7 @@ export class History {
     }
   }
 
-  #judgeTransactions(places: ReadonlyMap<string, Place>): void {
+  #checkTransactions(places: ReadonlyMap<string, Place>): void {
     for (const { outcome, values } of this.transactions) {
       const found = values.filter((value) => places.has(value));
       const isWrong =
@@ -74,7 +74,7 @@ export class History {
     }
   }
 
-  #judgeRead(logs: readonly (readonly Seen[])[]): void {
+  #checkRead(logs: readonly (readonly Seen[])[]): void {
     for (const [partition, read] of this.read) {
       const final = new Map(logs[partition]!.map(({ offset, value }) => [offset, value]));
       for (const [offset, value] of read) {

@@ -40,7 +40,11 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     file: "engine/cluster/replication/follower.ts",
     right: "if (!counts) {",
     wrong: "if (true) {",
-    also: { file: "engine/cluster/replication/replica_fetcher.ts", right: "partition.unsettled();", wrong: "null;" },
+    also: {
+      file: "engine/cluster/replication/replica_fetcher.ts",
+      right: "partition.pendingWrites();",
+      wrong: "null;",
+    },
   },
   "stream-early-ack": {
     what: "a follower acknowledges a frame before the fsync",
@@ -55,7 +59,7 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     wrong: "return",
     also: [
       {
-        file: "engine/cluster/replication/fetch_lanes.ts",
+        file: "engine/cluster/replication/leader_connections.ts",
         right: "this.#progress.delete(partition);",
         wrong: 'if (mode === "streaming light") return; this.#progress.delete(partition);',
       },
@@ -223,7 +227,7 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
   "early-vote": {
     what: "a vote is told before it is on the device",
     file: "engine/cluster/raft/election/ballot_box.ts",
-    right: "await this.#file.settled();",
+    right: "await this.#file.persisted();",
     wrong: "",
     also: {
       file: "engine/cluster/raft/raft_voter.ts",

@@ -19,12 +19,12 @@ const LATER_EPOCH = 10_000;
 
 /** Raises the leader epoch of the next batch that reaches this follower unfragmented. */
 export function sendLaterEpoch(network: SimulatedNetwork, follower: string): void {
-  network.onAnswer = (to, port, bytes) => {
+  network.onResponse = (to, port, bytes) => {
     if (to !== follower || port !== PORT) return;
     const start = bytes.findIndex((_, at) => isBatchAt(bytes, at));
     if (start < 0) return;
     writeInt32(bytes, start + LEADER_EPOCH_AT, LATER_EPOCH);
-    network.onAnswer = null;
+    network.onResponse = null;
   };
 }
 

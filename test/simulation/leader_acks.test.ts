@@ -14,7 +14,7 @@ function imageOf(leader: number, leaderEpoch: number, broker: object = {}): Meta
 }
 
 /** The session expires in epoch 0, `images` are committed, and a record of `epoch` is lost. */
-function judge(images: readonly MetadataImage[], epoch: number): void {
+function check(images: readonly MetadataImage[], epoch: number): void {
   const cluster = { image: imageOf(BROKER, 0), nodes: [] } as unknown as WholeCluster;
   const acks = new LeaderAcks();
   acks.expired(cluster, BROKER);
@@ -23,14 +23,14 @@ function judge(images: readonly MetadataImage[], epoch: number): void {
     cluster.image = image;
   }
   acks.acknowledged.push({ partition: 0, offset: 0, value: "h", epoch });
-  acks.judge([[]]);
+  acks.check([[]]);
 }
 
 const DEPOSED = [imageOf(BROKER, 1), imageOf(2, 2)];
 const FENCED = [...DEPOSED, imageOf(2, 2, { fenced: true })];
 
 test("an expiry covers the epochs that the broker leads until its fence", () => {
-  expect(() => judge(FENCED, 1)).not.toThrow();
+  expect(() => check(FENCED, 1)).not.toThrow();
 });
 
 test.each<[string, readonly MetadataImage[], number]>([
@@ -40,5 +40,5 @@ test.each<[string, readonly MetadataImage[], number]>([
   ["a shutdown", [imageOf(BROKER, 1, { inControlledShutdown: true }), ...FENCED], 1],
   ["another registration", [...DEPOSED, imageOf(2, 2, { epoch: 8, fenced: true })], 1],
 ])("an expiry does not cover %s", (_name, images, epoch) => {
-  expect(() => judge(images, epoch)).toThrow("no leader has failed");
+  expect(() => check(images, epoch)).toThrow("no leader has failed");
 });

@@ -69,7 +69,7 @@ export class LeaderAcks {
   }
 
   /** `logs` holds the final records, by partition. */
-  judge(logs: readonly (readonly Seen[])[]): void {
+  check(logs: readonly (readonly Seen[])[]): void {
     const values = logs.map((records) => new Map(records.map(({ offset, value }) => [offset, value])));
     for (const { epoch, offset, partition, value } of this.acknowledged) {
       if (values[partition]!.get(offset) === value) continue;

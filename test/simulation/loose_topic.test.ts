@@ -10,7 +10,7 @@ const ROUNDS = 3;
 const PAUSE_MS = 200;
 
 /** In each round one broker misses records and then becomes the only live replica. */
-function story(seed: number): LooseTopic {
+function scenario(seed: number): LooseTopic {
   const harness = new ClusterHarness(seed, IDS.length);
   const { cluster, world } = harness;
   const chance = new Chance(seed);
@@ -44,12 +44,12 @@ function story(seed: number): LooseTopic {
   world.wait(producing);
   harness.until(() => harness.partition("loose").isr.length === IDS.length && harness.isLed("loose"));
   world.time.advance(1_000);
-  topic.judge();
+  topic.check();
   return topic;
 }
 
 test("only what was acknowledged before an election that loses records may be gone", () => {
-  const topics = Array.from({ length: 4 }, (_, index) => story(700 + index));
+  const topics = Array.from({ length: 4 }, (_, index) => scenario(700 + index));
   const sum = (of: (topic: LooseTopic) => number) => topics.reduce((total, topic) => total + of(topic), 0);
   expect(sum(({ kept }) => kept)).toBeGreaterThan(0);
   expect(sum(({ lost }) => lost)).toBeGreaterThan(0); // else nothing was tried

@@ -59,7 +59,7 @@ export class LooseTopic {
   }
 
   /** Validates the leader's log. All replicas must be in sync. */
-  judge(): void {
+  check(): void {
     const state = this.#partition;
     if (state === undefined) return;
     const partition = this.#cluster.nodes[state.leader - 1]!.store!.partitions.find(NAME, 0)!;

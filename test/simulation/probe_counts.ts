@@ -48,7 +48,7 @@ const SEEDS_MIN: Readonly<Record<Probe, number>> = {
   "produce request is verified on a thread": SHORT,
   "write-behind pins a receive buffer": SHORT,
   "stream window is full": FULL,
-  "partition enters the far lane": SHORT,
+  "partition starts to catch up": SHORT,
   "Raft snapshot fetched in pieces": SHORT,
   "Raft log truncated or replaced": SHORT,
   "witnesses elect a leader": SHORT,

@@ -29,7 +29,7 @@ const BLOWS: Readonly<Record<string, (weapons: Weapons, targets: Targets) => voi
   "the active controller is mute": (weapons, { active, cluster, ms }) => sever(weapons, [active], cluster.machines, ms),
   // The active controller appends records that it cannot commit.
   "only brokers reach the active controller": ({ part }, { active, cluster, ms }) => {
-    for (const other of cluster.controllers) part(active.seat.controllerHost!, other.seat.controllerHost!, ms);
+    for (const other of cluster.controllers) part(active.identity.controllerHost!, other.identity.controllerHost!, ms);
   },
   "the cluster is split": (weapons, { cluster: { machines }, ms }) => {
     const { here = [], there = [] } = Object.groupBy(machines, () => weapons.chance.one(["here", "there"]));

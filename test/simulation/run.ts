@@ -3,12 +3,12 @@ import { parseArgs } from "node:util";
 import { KNOWN_BUGS, plant } from "./known_bugs.ts";
 import { ProbeCounts } from "./probe_counts.ts";
 import { CONTROLLERS, shapeOf } from "./shapes.ts";
-import type { StoryOptions } from "./story.ts";
+import type { ScenarioOptions } from "./scenario.ts";
 
 const HELP = `npm run simulate -- [OPTIONS]
 
 Runs whole clusters in simulated time: nodes die, disks lose what was not synced, the network breaks, and clients go
-on. Each seed is one story, the same every time. Ends at the first seed that goes wrong. A campaign of 120 seeds
+on. Each seed is one scenario, the same every time. Ends at the first seed that goes wrong. A campaign of 120 seeds
 or more also fails if it misses a code probe.
 
   --seeds N        how many (default 100; without an end when --minutes is given)
@@ -17,13 +17,13 @@ or more also fails if it misses a code probe.
   --nodes N        3 or 5 (default: 3 for odd seeds, 5 for even ones)
   --controllers C  combined: in the brokers; apart: on three more machines; steady: one that never dies
                    (default: in turns)
-  --operations N   what clients do in a story (default 200)
+  --operations N   what clients do in a scenario (default 200)
   --damage         end every run with disk damage
   --library        give every run the clients of the library's connect (default: a third)
   --liveness       one fault stays for good, and the other nodes must commit without delay or further changes
   --ailment NAME   with --liveness: that fault (default: in turns)
-  --story SEED     one story, told as it happens
-  --verbose        with --story: what the nodes log, too
+  --scenario SEED     one scenario, told as it happens
+  --verbose        with --scenario: what the nodes log, too
   --keep-going     do not end at a seed that goes wrong
   --bug all        each known bug in turn, with at most 1,000 seeds: says which seed finds it
   --bug NAME       with a known bug planted, until it is found: ${Object.keys(KNOWN_BUGS).join(", ")}
@@ -39,7 +39,7 @@ const { values } = parseArgs({
     first: { type: "string" },
     nodes: { type: "string" },
     operations: { type: "string" },
-    story: { type: "string" },
+    scenario: { type: "string" },
     bug: { type: "string" },
     json: { type: "boolean" },
     probes: { type: "boolean" },
@@ -55,7 +55,7 @@ const { values } = parseArgs({
 });
 
 /** Parses an option as a positive integer, or exits with an error message. */
-function count(name: "first" | "minutes" | "nodes" | "operations" | "seeds" | "story", byDefault: number): number {
+function count(name: "first" | "minutes" | "nodes" | "operations" | "seeds" | "scenario", byDefault: number): number {
   const text = values[name];
   if (text === undefined) return byDefault;
   if (/^[1-9]\d{0,9}$/.test(text)) return Number(text);
@@ -71,7 +71,7 @@ function say(line: string): void {
   process.stdout.write(`${line}\n`);
 }
 
-function storyOf(seed: number): StoryOptions {
+function scenarioOf(seed: number): ScenarioOptions {
   const shape = shapeOf(seed);
   const nodes = count("nodes", shape.nodes);
   if (nodes !== 3 && nodes !== 5) refuse("--nodes: 3 or 5");
@@ -81,10 +81,10 @@ function storyOf(seed: number): StoryOptions {
   return { seed, nodes, controllers, operations: count("operations", 200), ...forced };
 }
 
-function replayOf({ controllers, nodes, operations, seed }: StoryOptions): string {
+function replayOf({ controllers, nodes, operations, seed }: ScenarioOptions): string {
   const bug = values.bug === undefined ? "" : ` --bug ${values.bug}`;
   const forced = (["damage", "library"] as const).map((name) => (values[name] === true ? ` --${name}` : "")).join("");
-  return `npm run simulate -- --story ${seed} --operations ${operations} --nodes ${nodes} --controllers ${controllers}${forced}${bug}`;
+  return `npm run simulate -- --scenario ${seed} --operations ${operations} --nodes ${nodes} --controllers ${controllers}${forced}${bug}`;
 }
 
 interface Failure {
@@ -94,7 +94,7 @@ interface Failure {
 
 /** Resolves to whether the campaign passed or, with a planted bug, found it. */
 async function runSeeds(): Promise<boolean> {
-  const { runStory } = await import("./story.ts");
+  const { runScenario } = await import("./scenario.ts");
   const first = count("first", 1);
   const untilMs = performance.now() + count("minutes", Infinity) * 60_000;
   const last = first + count("seeds", values.minutes === undefined ? 100 : Infinity) - 1;
@@ -116,7 +116,7 @@ async function runSeeds(): Promise<boolean> {
   for (let seed = first; seed <= last && performance.now() < untilMs; seed++) {
     total.seeds++;
     try {
-      const report = await runStory(storyOf(seed));
+      const report = await runScenario(scenarioOf(seed));
       for (const name of ["operations", "events", "messages", "faults", "elections", "transforms"] as const)
         total[name] += report[name];
       probes.add(report.probes);
@@ -125,7 +125,7 @@ async function runSeeds(): Promise<boolean> {
       const reason = String(error);
       failure ??= { seed, reason };
       total.failures++;
-      if (values.json !== true) say(`seed ${seed} went wrong: ${reason}\nagain: ${replayOf(storyOf(seed))}`);
+      if (values.json !== true) say(`seed ${seed} went wrong: ${reason}\nagain: ${replayOf(scenarioOf(seed))}`);
       if (values["keep-going"] !== true) break;
     }
     if (performance.now() - toldMs < PROGRESS_MS) continue;
@@ -144,7 +144,7 @@ async function runSeeds(): Promise<boolean> {
   }
   const cpuSeconds = usedSeconds();
   const operationsASecond = Math.round(total.operations / cpuSeconds);
-  const replay = failure === null ? null : replayOf(storyOf(failure.seed));
+  const replay = failure === null ? null : replayOf(scenarioOf(failure.seed));
   say(
     values.json === true
       ? JSON.stringify({ ...total, cpuSeconds, operationsASecond, failure, replay, missedProbes })
@@ -155,17 +155,17 @@ async function runSeeds(): Promise<boolean> {
   return values.bug === undefined ? failure === null && missedProbes.length === 0 : failure !== null;
 }
 
-/** Like `runSeeds`, and also tells one story. */
+/** Like `runSeeds`, and also tells one scenario. */
 async function runLivenessSeeds(): Promise<boolean> {
-  const { runLiveness } = await import("./liveness/liveness_story.ts");
+  const { runLiveness } = await import("./liveness/liveness_scenario.ts");
   const { AILMENTS } = await import("./liveness/ailments.ts");
-  const { ailment, story } = values;
+  const { ailment, scenario } = values;
   if (ailment !== undefined && !Object.hasOwn(AILMENTS, ailment)) {
     refuse(`--ailment ${ailment}: there are ${Object.keys(AILMENTS).join(", ")}`);
   }
-  const chosen = { ailment, brokers: values.nodes === undefined ? undefined : storyOf(1).nodes };
-  if (story !== undefined) {
-    runLiveness({ ...chosen, seed: count("story", 1), tell: say, isVerbose: values.verbose === true });
+  const chosen = { ailment, brokers: values.nodes === undefined ? undefined : scenarioOf(1).nodes };
+  if (scenario !== undefined) {
+    runLiveness({ ...chosen, seed: count("scenario", 1), tell: say, isVerbose: values.verbose === true });
     return true;
   }
   const first = count("first", 1);
@@ -179,7 +179,8 @@ async function runLivenessSeeds(): Promise<boolean> {
       runLiveness({ ...chosen, seed });
     } catch (error) {
       failures.push({ seed, reason: String(error) });
-      if (values.json !== true) say(`seed ${seed} went wrong: ${error}\nagain: the same options and --story ${seed}`);
+      if (values.json !== true)
+        say(`seed ${seed} went wrong: ${error}\nagain: the same options and --scenario ${seed}`);
       if (values["keep-going"] !== true) break;
     }
     if (performance.now() - toldMs < PROGRESS_MS) continue;
@@ -237,10 +238,10 @@ async function main(): Promise<number> {
   if (bug !== undefined) plant(bug);
   if (values.liveness === true) return (await runLivenessSeeds()) ? 0 : 1;
   if (values.ailment !== undefined) refuse("--ailment needs --liveness");
-  if (values.story === undefined) return (await runSeeds()) ? 0 : 1;
-  const { runStory } = await import("./story.ts");
+  if (values.scenario === undefined) return (await runSeeds()) ? 0 : 1;
+  const { runScenario } = await import("./scenario.ts");
   Error.stackTraceLimit = 30;
-  await runStory({ ...storyOf(count("story", 1)), isVerbose, tell: say });
+  await runScenario({ ...scenarioOf(count("scenario", 1)), isVerbose, tell: say });
   return 0;
 }
 

@@ -9,7 +9,7 @@ import type { ClusterOptions } from "./cluster.ts";
 import type { Way } from "./machine.ts";
 import { QuorumInvariants } from "./quorum_invariants.ts";
 import { WholeNode } from "./whole_node.ts";
-import type { Seat, WholeNodeOptions } from "./whole_node.ts";
+import type { NodeIdentity, WholeNodeOptions } from "./whole_node.ts";
 import { PORT, World } from "./world.ts";
 import { SILENT_LOGGER } from "../../engine/io/logger.ts";
 
@@ -70,30 +70,31 @@ export class WholeCluster {
     this.world = world;
     this.#options = options;
     this.invariants = new QuorumInvariants(options.failed);
-    const seats = seatsOf(options);
-    const voting = seats.filter(({ controllerHost }) => controllerHost !== null);
+    const identities = identitiesOf(options);
+    const voting = identities.filter(({ controllerHost }) => controllerHost !== null);
     this.sparesController = options.sparesController === true;
-    const isSpared = (seat: Seat) => this.sparesController && seat.brokerHost === null;
-    this.#all = seats.map(
-      (seat) =>
+    const isSpared = (identity: NodeIdentity) => this.sparesController && identity.brokerHost === null;
+    this.#all = identities.map(
+      (identity) =>
         new WholeNode(world, {
           ...options,
-          seat,
-          ...(isSpared(seat) && { syncMsMax: 0 }),
-          config: configFrom(propertiesOf(seat, voting, options)),
+          identity,
+          ...(isSpared(identity) && { syncMsMax: 0 }),
+          config: configFrom(propertiesOf(identity, voting, options)),
           opened: (node, quorum) => this.#watch(node, quorum),
         }),
     );
-    this.machines = this.#all.filter(({ seat }) => !isSpared(seat));
+    this.machines = this.#all.filter(({ identity }) => !isSpared(identity));
     this.nodes = this.#all.slice(0, options.brokers);
-    this.controllers = this.#all.filter(({ seat }) => voting.includes(seat));
+    this.controllers = this.#all.filter(({ identity }) => voting.includes(identity));
     const voters = voting.map(({ controllerHost, id }) => ({
       key: { id, directoryId: firstDirectoryOf(id) },
       listeners: [{ name: LISTENER, host: controllerHost!, port: CONTROLLER_PORT }],
       versions: KRAFT_VERSIONS,
     }));
     const controls = options.hasChangeableVoters === true ? voterControls({ version: 1, voters }) : [];
-    for (const node of this.#all) node.format(firstDirectoryOf(node.id), voting.includes(node.seat) ? controls : []);
+    for (const node of this.#all)
+      node.format(firstDirectoryOf(node.id), voting.includes(node.identity) ? controls : []);
   }
 
   /** Of the nodes that consider themselves the quorum leader, the one with the latest epoch. */
@@ -108,13 +109,13 @@ export class WholeCluster {
 
   /** The node's next start has these properties too. */
   reconfigure(node: WholeNode, more: Readonly<Record<string, string>>): void {
-    node.config = configFrom({ ...this.propertiesOf(node.seat), ...more });
+    node.config = configFrom({ ...this.propertiesOf(node.identity), ...more });
   }
 
-  /** `seat` may have a node's ID and other addresses. */
-  propertiesOf(seat: Seat): Record<string, string> {
-    const voting = this.controllers.map((node) => (node.id === seat.id ? seat : node.seat));
-    return propertiesOf(seat, voting, this.#options);
+  /** `identity` may have a node's ID and other addresses. */
+  propertiesOf(identity: NodeIdentity): Record<string, string> {
+    const voting = this.controllers.map((node) => (node.id === identity.id ? identity : node.identity));
+    return propertiesOf(identity, voting, this.#options);
   }
 
   /** Copies of all disks as they are now, on another network and with the same bucket. A snapshot keeps the inodes. */
@@ -133,7 +134,7 @@ export class WholeCluster {
     if (to !== CONTROLLER) return [[from, to]];
     const node = this.machines.find(({ name }) => name === from)!;
     const others = this.controllers.filter((each) => each !== node);
-    return others.flatMap(({ seat }) => node.hosts.map((host): Way => [host, seat.controllerHost!]));
+    return others.flatMap(({ identity }) => node.hosts.map((host): Way => [host, identity.controllerHost!]));
   }
 
   /** Returns "" once all nodes are running and have all metadata, and every controller is a voter. */
@@ -167,7 +168,12 @@ function firstDirectoryOf(id: number) {
   return numberedId(900 + id);
 }
 
-function seatsOf({ brokers, controllers, isApart = false, sparesController = false }: WholeClusterOptions): Seat[] {
+function identitiesOf({
+  brokers,
+  controllers,
+  isApart = false,
+  sparesController = false,
+}: WholeClusterOptions): NodeIdentity[] {
   const ids = (length: number, first: number) => Array.from({ length }, (_, at) => first + at);
   return [
     ...ids(brokers, 1).map((id) => ({
@@ -183,17 +189,21 @@ function seatsOf({ brokers, controllers, isApart = false, sparesController = fal
   ];
 }
 
-function propertiesOf(seat: Seat, voting: readonly Seat[], options: WholeClusterOptions): Record<string, string> {
-  const addressOf = ({ controllerHost }: Seat) => `${controllerHost}:${CONTROLLER_PORT}`;
+function propertiesOf(
+  identity: NodeIdentity,
+  voting: readonly NodeIdentity[],
+  options: WholeClusterOptions,
+): Record<string, string> {
+  const addressOf = ({ controllerHost }: NodeIdentity) => `${controllerHost}:${CONTROLLER_PORT}`;
   const listeners = {
-    ...(seat.brokerHost !== null && { broker: `PLAINTEXT://${seat.brokerHost}:${PORT}` }),
-    ...(seat.controllerHost !== null && { controller: `${LISTENER}://${addressOf(seat)}` }),
+    ...(identity.brokerHost !== null && { broker: `PLAINTEXT://${identity.brokerHost}:${PORT}` }),
+    ...(identity.controllerHost !== null && { controller: `${LISTENER}://${addressOf(identity)}` }),
   };
   return {
     ...Object.fromEntries(
       Object.entries(options.hasDefaultTimeouts === true ? {} : TIMES).map(([name, value]) => [name, String(value)]),
     ),
-    "node.id": String(seat.id),
+    "node.id": String(identity.id),
     "process.roles": Object.keys(listeners).join(),
     listeners: Object.values(listeners).join(),
     "controller.listener.enable": "true", // else a combined node that is alone runs without a quorum
@@ -204,8 +214,8 @@ function propertiesOf(seat: Seat, voting: readonly Seat[], options: WholeCluster
           "controller.quorum.auto.join.enable": "true",
         }
       : { "controller.quorum.voters": voting.map((each) => `${each.id}@${addressOf(each)}`).join() }),
-    ...(options.fetchingBrokers?.includes(seat.id) === true && { "replica.stream.enable": "false" }),
+    ...(options.fetchingBrokers?.includes(identity.id) === true && { "replica.stream.enable": "false" }),
     ...options.properties,
-    ...options.propertiesOf?.(seat.id),
+    ...options.propertiesOf?.(identity.id),
   };
 }

@@ -22,14 +22,14 @@ import type { Life, MachineOptions } from "./machine.ts";
 import type { World } from "./world.ts";
 
 /** The broker and the controller of one process have separate addresses, so their links can fail independently. */
-export interface Seat {
+export interface NodeIdentity {
   readonly id: number;
   readonly brokerHost: string | null;
   readonly controllerHost: string | null;
 }
 
 export interface WholeNodeOptions extends MachineOptions {
-  readonly seat: Seat;
+  readonly identity: NodeIdentity;
   readonly config: BrokerConfig;
   readonly tuning?: Tuning;
   readonly metadataVersion?: number | undefined;
@@ -44,7 +44,7 @@ const RESTART_MS = 1_000;
 const HAND_OVER_MS_MAX = 5_000;
 
 export class WholeNode extends Machine {
-  readonly seat: Seat;
+  readonly identity: NodeIdentity;
   directoryId!: Uuid;
   /** The object store that the next start uses. */
   bucket = this.world.bucket;
@@ -58,14 +58,14 @@ export class WholeNode extends Machine {
   #ended = Promise.withResolvers<void>();
 
   constructor(world: World, options: WholeNodeOptions) {
-    const { brokerHost, controllerHost, id } = options.seat;
+    const { brokerHost, controllerHost, id } = options.identity;
     super(
       world,
       id,
       [brokerHost, controllerHost].filter((host) => host !== null),
       options,
     );
-    this.seat = options.seat;
+    this.identity = options.identity;
     this.#options = options;
   }
 
@@ -86,7 +86,7 @@ export class WholeNode extends Machine {
     formatDirectory({ ...parts, controls, directoryId, dir: DATA_DIR, nodeId: this.id, clusterId: CLUSTER_ID });
     if (this.#options.metadataVersion !== undefined) bootstrapWith(disk, this.#options.metadataVersion);
     disk.settle();
-    if (this.#options.hasSecondDirectory !== true || this.seat.brokerHost === null) return;
+    if (this.#options.hasSecondDirectory !== true || this.identity.brokerHost === null) return;
     this.secondDisk = this.newDisk();
     const meta = { clusterId: CLUSTER_ID, nodeId: this.id, directoryId: numberedId(this.id + 60) };
     this.secondDisk.install(`${SECOND_DIR}/meta.properties`, formatMetaProperties(meta, 0));
@@ -154,7 +154,7 @@ export class WholeNode extends Machine {
 
   async #serve(life: Life, untilSignal: () => Promise<void>): Promise<void> {
     const { at, isAlive, parts } = life;
-    const { brokerHost, controllerHost } = this.seat;
+    const { brokerHost, controllerHost } = this.identity;
     const netOf = (role: NodeRole) => at((role === "broker" ? brokerHost : controllerHost)!);
     const { disk, secondDisk } = this;
     const diskOf = (dir: string) => (dir === SECOND_DIR ? secondDisk! : disk);

@@ -86,7 +86,7 @@ describe(".ci/run", () => {
   });
 
   test.each([
-    // npm's parent is `timeout`, whose parent is the lane.
+    // npm's parent is `timeout`, whose parent is the channel.
     ["a lane is killed", `kill -9 "$(cut -d ' ' -f 4 /proc/$PPID/stat)"`],
     ["a result cannot be stored", `ln -sf missing/file "$TMPDIR"/tmp.*/shown`],
   ])("the run fails if %s", async (_event, failure) => {

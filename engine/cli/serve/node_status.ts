@@ -16,7 +16,7 @@ import type { Status } from "./status_access.ts";
 /** Another service of the process. */
 export interface StatusPart {
   details(): Health["details"];
-  addMetrics(page: Exposition): void;
+  addMetrics(exposition: Exposition): void;
   /** The reasons against stopping another node. */
   risks(): readonly string[];
 }
@@ -120,7 +120,7 @@ export class NodeStatus implements Status {
   }
 
   metrics(withNames: boolean): Promise<readonly Uint8Array[]> | null {
-    return this.nodeMetrics()?.page(withNames) ?? null;
+    return this.nodeMetrics()?.text(withNames) ?? null;
   }
 
   /** Null while the node is starting. */
@@ -128,14 +128,15 @@ export class NodeStatus implements Status {
     const started = this.#started;
     if (started === null) return null;
     started.metrics ??= this.#metricsOf(started.node);
-    started.metrics.addMore = (page) => started.part?.addMetrics(page);
+    started.metrics.addMore = (exposition) => started.part?.addMetrics(exposition);
     return started.metrics;
   }
 
   #metricsOf({ broker, controller, member, nodeId }: Node): Metrics.NodeMetrics {
     const { NodeMetrics } = require("../../server/metrics/node_metrics.ts") as typeof Metrics;
-    if (broker !== null) return NodeMetrics.ofBroker(broker, controller?.quorum ?? null, controller?.gates, member);
-    const { directory, gates, quorum } = controller!;
+    if (broker !== null)
+      return NodeMetrics.ofBroker(broker, controller?.quorum ?? null, controller?.listenerAuth, member);
+    const { directory, listenerAuth, quorum } = controller!;
     return new NodeMetrics({
       clock: this.#clock,
       nodeId,
@@ -143,7 +144,7 @@ export class NodeStatus implements Status {
       requests: this.#requests!,
       broker,
       controller: quorum,
-      gates: [...gates.values()],
+      listenerAuth: [...listenerAuth.values()],
     });
   }
 }

@@ -24,7 +24,7 @@ import { announce } from "./ready_lines.ts";
 import { prepareDirectories, readConfig, settingsOfSecure, writeConfig } from "./serve_config.ts";
 import { HTTP_FLAGS, httpPlacesOf, serveStatus } from "./serve_health.ts";
 import { serveNode } from "./serve_node.ts";
-import { PAGE_FLAGS } from "./serve_page.ts";
+import { UI_FLAGS } from "./serve_ui.ts";
 import { STREAM_FLAGS } from "./streams/stream_flags.ts";
 import { statusAccess } from "./status_access.ts";
 
@@ -101,7 +101,7 @@ export const serveCommand: Command = {
       help: "listener whose TLS and users the registry has (default: the most secure)",
     },
     ...STREAM_FLAGS,
-    ...PAGE_FLAGS,
+    ...UI_FLAGS,
   },
   notes: `
 Without --config, secure/server.properties is used if \`millrace secure\` created it in this directory.

@@ -53,16 +53,16 @@ export function serveStatus(
   status: Status,
   access: StatusAccess,
 ): Pick<Listener, "stop"> {
-  const pages = { "/metrics": () => status.metrics(true) };
+  const textRoutes = { "/metrics": () => status.metrics(true) };
   const restrict: Restriction = (request) => viewFor(request, status, access);
-  return startHttp(places, net, () => status.health(), pages, status, restrict);
+  return startHttp(places, net, () => status.health(), textRoutes, status, restrict);
 }
 
 export function startHttp(
   places: readonly HttpEndpoint[],
   net: Net,
   check: () => Health | Promise<Health>,
-  pages: TextPages,
+  textRoutes: TextPages,
   readiness?: Readiness,
   restrict?: Restriction,
 ): Pick<Listener, "stop"> {
@@ -70,7 +70,7 @@ export function startHttp(
   const stop = () => listeners.forEach((listener) => listener.stop());
   for (const { flag, host, names, port } of places) {
     try {
-      listeners.push(serveHealth(net, host, port, check, pages, names, readiness, restrict));
+      listeners.push(serveHealth(net, host, port, check, textRoutes, names, readiness, restrict));
     } catch (error) {
       stop();
       if (!(error instanceof NetError)) throw error;

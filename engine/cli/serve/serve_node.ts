@@ -40,8 +40,8 @@ import { controllerLine, readyLines } from "./ready_lines.ts";
 import type * as RegistryFlags from "./registry_flags.ts";
 import { markSecured } from "./secured_directory.ts";
 import type { Host } from "../../tools/ui/pulse.ts";
-import { planPage, servePage } from "./serve_page.ts";
-import type { PageAddress } from "./serve_page.ts";
+import { planUi, serveUi } from "./serve_ui.ts";
+import type { UiAddress } from "./serve_ui.ts";
 import type * as StreamPorts from "./streams/stream_port.ts";
 import { tellUnheard } from "./unheard.ts";
 import type * as ZooKeeperPort from "./zookeeper_port.ts";
@@ -72,7 +72,7 @@ export interface ReadyNode {
   readonly node: Node;
   /** For standard output. */
   readonly text: string;
-  readonly page: PageAddress | null;
+  readonly ui: UiAddress | null;
 }
 
 /** Whom the node answers to: the user, or the supervisor of a machine's brokers. */
@@ -168,7 +168,7 @@ async function serveAs(config: BrokerConfig, run: Run, joinGraceMs = 0): Promise
   const dirs = [resolve(first), ...others.map((other) => resolve(other))] as const;
   // Before anything is made: a port in use should not leave a new directory behind.
   Broker.checkAddresses(probe, config.listeners, !isMember(config) && !isUnused(dirs[0]));
-  const pagePlan = planPage(flags, probe);
+  const uiPlan = planUi(flags, probe);
   owner.placed?.(config);
   const options = { ...nodeOptions(config, dirs, run, joinGraceMs), ...status.starting(config) };
   const node = await startNode(platform, run.zoo === null ? options : { ...options, znodes: run.zoo });
@@ -200,11 +200,11 @@ async function serveAs(config: BrokerConfig, run: Run, joinGraceMs = 0): Promise
     (require("./machine/missing_slots.ts") as typeof MissingSlots).watchMissingSlots(broker!.store, dirs, logger);
   }
   status.inService();
-  const page = pagePlan === null || broker === null ? null : servePage(pagePlan, broker, probe, owner.neighbours);
+  const ui = uiPlan === null || broker === null ? null : serveUi(uiPlan, broker, probe, owner.neighbours);
   const stopTelling = tellUnheard(logger);
-  const head = broker === null ? controllerLine(config, dirs[0]) : readyLines(broker, config, dirs);
-  const services = [znodes?.line, registry && `registry: ${registry.url}\n`, streams?.line, page?.line];
-  owner.ready({ node, text: head + services.join(""), page: page?.address ?? null });
+  const firstLines = broker === null ? controllerLine(config, dirs[0]) : readyLines(broker, config, dirs);
+  const services = [znodes?.line, registry && `registry: ${registry.url}\n`, streams?.line, ui?.line];
+  owner.ready({ node, text: firstLines + services.join(""), ui: ui?.address ?? null });
   if (broker !== null) watchLoop(serving, platform.clock, logger);
   if (broker !== null) warnOfMissingCodecs((text) => run.settings.warn(text));
   const end = await Promise.race([signalled, node.ended]);
@@ -215,7 +215,7 @@ async function serveAs(config: BrokerConfig, run: Run, joinGraceMs = 0): Promise
   else logger.info("stopping", typeof end === "string" ? { signal: end } : { reason: excluded?.message ?? REMOVED });
   if (typeof end !== "string" && end.kind === "removed") owner.removed?.(node);
   status.stopping();
-  page?.stop();
+  ui?.stop();
   if (streams !== null) await keepingAlive(streams.stop());
   const isWhole = await keepingAlive(node.stop(HAND_OVER_MS_MAX));
   run.cancelSlowStop();

@@ -75,10 +75,10 @@ function serveStatus(
 ): Pick<Listener, "stop"> {
   const ofProcess = new ProcessMetrics(platform.clock);
   const scrape = () => {
-    const page = new Exposition();
-    ofProcess.addTo(page);
-    addZooMetrics(page, service.server.status());
-    return Promise.resolve(page.pieces());
+    const exposition = new Exposition();
+    ofProcess.addTo(exposition);
+    addZooMetrics(exposition, service.server.status());
+    return Promise.resolve(exposition.pieces());
   };
   const check = (): Health => {
     const { mode } = service.server;

@@ -57,7 +57,7 @@ export function reportOn(znodes: ZnodeRole, zoo: ZooService): ZnodeReport {
   );
   const status: StatusPart = {
     details: () => ({ zookeeper: { mode: znodes.service?.server.mode ?? null, fault: znodes.fault?.message ?? null } }),
-    addMetrics: (page) => addZooMetrics(page, znodes.service?.server.status() ?? null),
+    addMetrics: (exposition) => addZooMetrics(exposition, znodes.service?.server.status() ?? null),
     risks: () => (znodes.service?.server.mode === null ? ["the ZooKeeper service has not joined its quorum"] : []),
   };
   return { status, line: `zookeeper: ${addresses.join(" and ")}\n` };

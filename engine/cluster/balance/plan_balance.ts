@@ -98,7 +98,7 @@ function bestDestination(
   for (const broker of draft.brokers) {
     if (partition.replicas.includes(broker.id)) continue;
     const inRack = draft.sharingRack(staying, broker.id, from);
-    const flaws = inRack * partition.replicas.length + draft.partners.strangers(broker.id, others);
+    const flaws = inRack * partition.replicas.length + draft.partners.nonPartners(broker.id, others);
     if (flaws < fewest || (flaws === fewest && compareLoad(partition, broker, best!) < 0))
       [best, fewest] = [broker, flaws];
   }

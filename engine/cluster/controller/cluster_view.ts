@@ -8,7 +8,7 @@ import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import type { LogConfig } from "../../core/config/log_config.ts";
 import type { ElectionKind } from "./election.ts";
 import type { PartitionRules } from "./partition_change.ts";
-import { LOST_DIRECTORY, directoryFor, isUnsettledDirectory } from "./directories.ts";
+import { LOST_DIRECTORY, directoryFor, isUndecidedDirectory } from "./directories.ts";
 import { NO_LOGS } from "../../core/model/log_report.ts";
 import type { LogsOf } from "../../core/model/log_report.ts";
 import { failureUnitsOf } from "../metadata/plans/failure_domains.ts";
@@ -104,7 +104,7 @@ export class ClusterView {
     if (directory === online[0]) return true;
     if (directory === LOST_DIRECTORY) return false;
     return (
-      directory === undefined || online.length === 0 || isUnsettledDirectory(directory) || online.includes(directory)
+      directory === undefined || online.length === 0 || isUndecidedDirectory(directory) || online.includes(directory)
     );
   }
 

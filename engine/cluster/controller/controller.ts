@@ -187,7 +187,7 @@ export class Controller {
       logFailure: (done) => this.#logFailure(done),
     });
     this.#sessions = new BrokerSessions(options.settings.sessionMs);
-    this.#sick = new SickBrokers((brokerId) => this.#isCutFrom(brokerId));
+    this.#sick = new SickBrokers((brokerId) => this.#isCutOffFrom(brokerId));
     this.#inheritedOffset = options.metadata.latest.position.offset;
     this.#logs = new LogReports(this.#sessions, options.settings.sessionMs);
     this.#clocks = new ClockReports(options.clock, options.ownBrokerId ?? null);
@@ -681,7 +681,7 @@ export class Controller {
   }
 
   /** Heartbeats are too rare to be missed this soon, but one that arrives shows that the link works. */
-  #isCutFrom(brokerId: number): boolean {
+  #isCutOffFrom(brokerId: number): boolean {
     const { clock, missesObserver } = this.#options;
     const sinceMs = (clock.monotonicMs() - SILENCE_MS) as MonotonicMs;
     return !this.#sessions.wasHeardSince(brokerId, sinceMs) && missesObserver?.(brokerId) === true;

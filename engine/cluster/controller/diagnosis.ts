@@ -17,8 +17,8 @@ const SILENCE_WITNESSES_MIN = 2;
 /**
  * Finds the few brokers whose sickness explains the accusations, the best explanation first.
  *
- * A sick broker also accuses healthy ones, and after a cut between two brokers each accuses the other. So a finding
- * explains the accusations in both directions, and a broker that is already `known` to be sick wins a tie.
+ * A sick broker also accuses healthy ones, and after a network partition between two brokers each accuses the other. So
+ * a finding explains the accusations in both directions, and a broker that is already `known` to be sick wins a tie.
  */
 export function diagnose(accusations: readonly Accusation[], known: ReadonlySet<number>): Finding[] {
   const findings: Finding[] = [];

@@ -8,7 +8,7 @@ export const UNASSIGNED_DIRECTORY = "AAAAAAAAAAAAAAAAAAAAAQ" as Uuid;
 export const LOST_DIRECTORY = "AAAAAAAAAAAAAAAAAAAAAg" as Uuid;
 
 /** Whether the replica's directory has not been reported yet. */
-export function isUnsettledDirectory(directory: Uuid): boolean {
+export function isUndecidedDirectory(directory: Uuid): boolean {
   return directory === MIGRATING_DIRECTORY || directory === UNASSIGNED_DIRECTORY;
 }
 

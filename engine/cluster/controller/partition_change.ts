@@ -86,8 +86,8 @@ export function nextPartition(
   const electable = awaited.length > 0 ? awaited : eligible;
   const incumbent = witnesses.length > 0 && before.leader === NO_LEADER ? known.leader : before.leader;
   const canLead = witnesses.length > 0 ? canLeadAfterOutage(moved.isr, incumbent, rules) : rules.canLead;
-  const isSettled = awaited.length === 0 && !moved.isr.some(rules.canLead);
-  const witness = isSettled ? confirmedWitness(witnesses, logs, rules.machineOf ?? Number) : null;
+  const isFinal = awaited.length === 0 && !moved.isr.some(rules.canLead);
+  const witness = isFinal ? confirmedWitness(witnesses, logs, rules.machineOf ?? Number) : null;
   const { isByWitnesses, leader, losesRecords } = elect(
     { replicas: moved.replicas, isr: moved.isr, eligible: electable, lastLeader: standIn, leader: incumbent, witness },
     rules.election,

@@ -9,7 +9,7 @@ import type { MetadataRecord } from "../metadata/records.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { ClusterView } from "./cluster_view.ts";
-import { LOST_DIRECTORY, isUnsettledDirectory } from "./directories.ts";
+import { LOST_DIRECTORY, isUndecidedDirectory } from "./directories.ts";
 import { NO_LEADER } from "./election.ts";
 import { fenceBrokers } from "./membership.ts";
 import { PartitionDrafts } from "./partition_drafts.ts";
@@ -62,7 +62,7 @@ export function planDirectories(
 
 function hasLostDirectory(partition: PartitionImage, brokerId: number, online: readonly Uuid[]): boolean {
   const directory = partition.directories[partition.replicas.indexOf(brokerId)]!;
-  return online.length > 0 && !isUnsettledDirectory(directory) && !online.includes(directory);
+  return online.length > 0 && !isUndecidedDirectory(directory) && !online.includes(directory);
 }
 
 /** The first record version with cordoned directories. */

@@ -7,7 +7,7 @@ import type { Plan } from "../metadata/plans/plan.ts";
 import { recordsDirectories, registerBrokerVersion } from "../metadata/record_versions.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import type { ClusterView } from "./cluster_view.ts";
-import { LOST_DIRECTORY, isUnsettledDirectory } from "./directories.ts";
+import { LOST_DIRECTORY, isUndecidedDirectory } from "./directories.ts";
 import { replaceIncarnation } from "./membership.ts";
 import type { IncarnationEnd } from "./membership.ts";
 
@@ -131,7 +131,7 @@ function checkDirectories(view: ClusterView, { brokerId, logDirs }: BrokerRegist
   if (logDirs.length === 0) throw refuse("a broker needs a log directory");
   if (new Set(logDirs).size < logDirs.length) throw refuse("two log directories have the same id");
   for (const directory of logDirs) {
-    if (isUnsettledDirectory(directory) || directory === LOST_DIRECTORY) {
+    if (isUndecidedDirectory(directory) || directory === LOST_DIRECTORY) {
       throw refuse(`the directory id ${directory} is reserved`);
     }
     for (const { id, logDirs: others } of view.brokers) {

@@ -61,13 +61,13 @@ export class SickBrokers {
   /** Verdicts that had to make room for a later one. */
   readonly #displaced = new Map<number, Verdict>();
   readonly #delays = new Map<number, { readonly delayMs: number; readonly atMs: number }>();
-  readonly #isCutFrom: (brokerId: number) => boolean;
+  readonly #isCutOffFrom: (brokerId: number) => boolean;
   #registered: ReadonlyMap<number, BrokerImage> | null = null;
   #units: ReadonlyMap<number, number> = new Map();
   #sickUnitsMax = 0;
 
-  constructor(isCutFrom: (brokerId: number) => boolean = () => false) {
-    this.#isCutFrom = isCutFrom;
+  constructor(isCutOffFrom: (brokerId: number) => boolean = () => false) {
+    this.#isCutOffFrom = isCutOffFrom;
   }
 
   get verdicts(): SickBroker[] {
@@ -203,10 +203,10 @@ export class SickBrokers {
     return [...accusations, ...this.#confirmations(accusations)];
   }
 
-  /** A broker that is cut from the controller's machine has one accuser, and only a voter can call an election. */
+  /** A broker that is cut off from the controller's machine has one accuser, and only a voter can call an election. */
   #confirmations(accusations: readonly Accusation[]): Accusation[] {
     const silences = accusations.filter(({ symptom }) => symptom === Symptom.SILENT);
-    const missedIds = [...new Set(silences.map(({ brokerId }) => brokerId))].filter(this.#isCutFrom);
+    const missedIds = [...new Set(silences.map(({ brokerId }) => brokerId))].filter(this.#isCutOffFrom);
     return missedIds.map((brokerId) => ({ accuserId: CONTROLLER, brokerId, symptom: Symptom.SILENT }));
   }
 

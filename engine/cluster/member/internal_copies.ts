@@ -39,7 +39,7 @@ export class InternalCopies {
   readonly #options: InternalCopiesOptions;
   #cancel: Cancel = () => {};
   /** The brokers and topics for which the work is complete, so that replicas an operator removes are not re-added. */
-  #settled = "";
+  #completed = "";
   #seen: MetadataImage | null = null;
 
   constructor(options: InternalCopiesOptions) {
@@ -65,9 +65,9 @@ export class InternalCopies {
     const state = [...brokers.map(({ epoch }) => epoch), ...topics.map(({ name }) => name)].join();
     const factor = factorOf(image);
     const records = inSyncRecords(image);
-    if (records.length === 0 && topics.every((topic) => isInSync(topic, factor))) this.#settled = state;
-    if (state === this.#settled) this.#seen = image;
-    if (active === null || state === this.#settled) return;
+    if (records.length === 0 && topics.every((topic) => isInSync(topic, factor))) this.#completed = state;
+    if (state === this.#completed) this.#seen = image;
+    if (active === null || state === this.#completed) return;
     const reassignments = missingCopies(image).map(({ partition: partitionIndex, replicas, topic }) => ({
       topic,
       partitionIndex,

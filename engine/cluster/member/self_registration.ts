@@ -64,7 +64,7 @@ export class SelfRegistration {
 
   async #register(): Promise<void> {
     const { connectLeader, quorum, role, self } = this.#options;
-    if (!quorum.holder.isSettled || !allowsControllerRegistration(quorum.image.metadataVersion)) return;
+    if (!quorum.holder.isDecided || !allowsControllerRegistration(quorum.image.metadataVersion)) return;
     this.#isRegistering = true;
     try {
       if (role.active !== null) return await role.active.registerController(self);

@@ -65,7 +65,7 @@ export async function becomeSoleVoter(options: StoreOptions & { readonly disk: D
     log.append(stampRaftBatch(batch, log.endOffset, epoch as LeaderEpoch));
     await log.flush();
     ballots.keep({ epoch, leaderId: NOBODY, voted: null }, { version: 1, voterIds: [nodeId] });
-    await ballots.settled();
+    await ballots.persisted();
     log.history.setVoterStatus("member");
     while (log.commitTo(log.endOffset));
     await log.close();

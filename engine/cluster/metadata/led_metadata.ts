@@ -79,7 +79,7 @@ export class LedMetadata {
     return new Promise((resolve, reject) => this.#pending.push({ image, change, resolve, reject }));
   }
 
-  async settled(): Promise<MetadataImage> {
+  async drained(): Promise<MetadataImage> {
     if (this.#isEnded) throw deposed();
     const image = this.latest;
     if (this.#pending.length === 0) return image;

@@ -20,7 +20,7 @@ export interface WritableLog {
   /** Appends one batch. Resolves when it is committed, and rejects with KafkaError. */
   append(records: readonly MetadataRecord[]): Promise<MetadataImage>;
   /** Resolves when all of `latest` is committed. Absent: a change without records waits for nothing. */
-  settled?(): Promise<unknown>;
+  drained?(): Promise<unknown>;
 }
 
 /** Called when the change has its turn. `nextOffset` gives the offset of the first record of the next step. */
@@ -190,7 +190,7 @@ class Change<Result> {
 
   async written(): Promise<Written<Result>> {
     // A result such as "already exists" may depend on uncommitted records.
-    if (this.commits.length === 0) await this.#log.settled?.().catch((error: unknown) => this.fail(error));
+    if (this.commits.length === 0) await this.#log.drained?.().catch((error: unknown) => this.fail(error));
     for (const commit of this.commits) await commit;
     const error = this.#failure?.error ?? null;
     if (error !== null && !(error instanceof KafkaError)) throw error;

@@ -22,7 +22,7 @@ export interface LedLog {
    */
   append(records: readonly MetadataRecord[]): Promise<MetadataImage>;
   /** The same for all operations so far. */
-  settled(): Promise<MetadataImage>;
+  drained(): Promise<MetadataImage>;
 }
 
 /** Acts as the active controller while this node leads the quorum. */
@@ -39,7 +39,7 @@ export interface MetadataQuorum {
   /** False once the leader has been silent for the fetch timeout. */
   readonly hasLiveLeader: boolean;
   readonly epoch: number;
-  readonly holder: Pick<HolderCheck, "isClone" | "isHolder" | "isSettled">;
+  readonly holder: Pick<HolderCheck, "isClone" | "isHolder" | "isDecided">;
   /** The committed metadata. */
   readonly image: MetadataImage;
   /** Bytes of the log. */

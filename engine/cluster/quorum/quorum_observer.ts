@@ -198,7 +198,7 @@ export class QuorumObserver implements MetadataSource {
     if (outcome === ErrorCode.NONE) this.#reachedAt = server;
     if (typeof outcome === "number" && (outcome === ErrorCode.NONE || LEADER_ELSEWHERE.has(outcome))) return;
     const reason = typeof outcome === "number" ? refusalText(server, outcome, clusterId) : outcome.message;
-    // Once its own cluster has served this directory, a stranger at a controller's address is only a wrong name.
+    // Once its own cluster has served this directory, another cluster at a controller's address is only a wrong name.
     const isMisconfigured = outcome === ErrorCode.INCONSISTENT_CLUSTER_ID && !this.#wasServed;
     if (isMisconfigured && servers.includes(server)) return this.#fail(new KafkaError(outcome, reason));
     if (!this.#hasWarned) logger.warn("no controller to fetch metadata from: trying the others", { reason });

@@ -167,7 +167,7 @@ export class Following {
     if (partition !== undefined) heard(partition.currentLeader.leaderEpoch, partition.currentLeader.leaderId);
     if (this.#lifetime.isStopped) return;
     if (partition === undefined || errorCode !== ErrorCode.NONE) {
-      throw new KafkaError(errorCode, `node ${leaderId} answers ${errorName(errorCode)}`);
+      throw new KafkaError(errorCode, `node ${leaderId} responds with ${errorName(errorCode)}`);
     }
     this.#options.served();
     if (log.history.voterStatus === "new") await this.#setVoterStatus("copying"); // F4
@@ -265,7 +265,7 @@ export class Following {
     await this.#storing;
     if (this.#lifetime.isStopped) return;
     history.setVoterStatus(voterStatus);
-    await history.settled();
+    await history.persisted();
   }
 
   #store(earlier: Promise<void> | null): void {

@@ -13,7 +13,7 @@ export interface ServerAddress {
 }
 
 /** The purpose of a connection. Responses come in order, and a vote must not queue behind a parked fetch. */
-export type Lane = "elections" | "log" | "writes";
+export type Channel = "elections" | "log" | "writes";
 
 /** Whether the peer or the network caused the error, so that the request should be retried. */
 export function isPeerError(error: unknown): error is Error {
@@ -80,8 +80,8 @@ export class Peers {
     return client;
   }
 
-  async connected(id: number, lane: Lane): Promise<Client> {
-    const name = `${id} ${lane}`;
+  async connected(id: number, channel: Channel): Promise<Client> {
+    const name = `${id} ${channel}`;
     const known = this.#clients.get(name);
     const client = await known?.catch(() => null);
     if (client != null && !client.isLost) return client;
@@ -95,11 +95,11 @@ export class Peers {
 
   async call<Q extends Fields, S extends Fields>(
     id: number,
-    lane: Lane,
+    channel: Channel,
     call: Call<Q, S>,
     value: InputOfFields<Q>,
   ): Promise<ValueOfFields<S>> {
-    const client = await this.connected(id, lane);
+    const client = await this.connected(id, channel);
     return client.call(call, value);
   }
 

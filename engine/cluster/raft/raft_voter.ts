@@ -286,7 +286,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     return isVoter(this.#voters, this.#self);
   }
 
-  get holder(): Pick<HolderCheck, "isClone" | "isHolder" | "isSettled"> {
+  get holder(): Pick<HolderCheck, "isClone" | "isHolder" | "isDecided"> {
     return this.#holder;
   }
 
@@ -450,7 +450,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
       guard: this.#guard,
       holder: this.#holder,
       peers: this.#peers,
-      settled: () => this.#settled(),
+      persisted: () => this.#persisted(),
       take: (event) => this.#take(event),
       vote: (candidate, isPreVote, log) => this.#vote({ candidate, isPreVote, isUpToDate: isUpToDate(log, this.#log) }),
       succeed: (successors) => this.#succeed(successors),
@@ -458,8 +458,8 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
   }
 
   /** V1: the current election state may be sent to peers once this resolves to true. */
-  async #settled(): Promise<boolean> {
-    const stored = this.#ballots.settled().catch((error: Error) => this.#fail(error)); // V3
+  async #persisted(): Promise<boolean> {
+    const stored = this.#ballots.persisted().catch((error: Error) => this.#fail(error)); // V3
     if (this.#ballots.isStoring && !(await this.#options.environment.stall.unlessStalled(stored))) return false;
     await stored;
     await this.#begun;
@@ -601,14 +601,14 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
   }
 
   async #begin(election: Election): Promise<void> {
-    const epochStored = this.#ballots.settled(); // V1
+    const epochStored = this.#ballots.persisted(); // V1
     // Until the epoch is durable a follower fetches without its id, so it promises nothing.
     if (election.role === "follower") await this.#options.environment.stall.unlessStalled(epochStored);
     else await epochStored;
     await this.#logWork; // V2
     if (election === this.#election && this.isLeader && this.#log.history.voterStatus !== "member") {
       this.#log.history.setVoterStatus("member");
-      await this.#log.history.settled();
+      await this.#log.history.persisted();
     }
     const { epoch, role } = this.#election;
     const isOver = epoch !== election.epoch || role !== election.role || this.#part !== null;
@@ -752,7 +752,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
       epoch,
       leaderId,
       wantsVote: () => this.#wantsVote(),
-      isHolder: () => this.#holder.isSettled, // V5
+      isHolder: () => this.#holder.isDecided, // V5
       listener,
       self: this.#self,
       peers: this.#peers,

@@ -4,7 +4,7 @@ import type { Disk } from "../../io/disk.ts";
  * ReplacedFile: a small file that is replaced atomically, off the event loop. Contents that arrive during a write are
  * coalesced, so each must supersede the earlier ones.
  *
- * Errors: `settled` rejects with a DiskFault from the first failure on.
+ * Errors: `persisted` rejects with a DiskFault from the first failure on.
  */
 export class ReplacedFile {
   readonly #disk: Disk;
@@ -24,11 +24,11 @@ export class ReplacedFile {
   replace(bytes: Uint8Array): void {
     this.#next = bytes;
     this.#writing ??= this.#write();
-    this.#writing.catch(() => {}); // `settled` reports it
+    this.#writing.catch(() => {}); // `persisted` reports it
   }
 
   /** Resolves when the latest contents are durable. */
-  async settled(): Promise<void> {
+  async persisted(): Promise<void> {
     await this.#writing;
   }
 

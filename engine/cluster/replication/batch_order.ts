@@ -45,18 +45,23 @@ export function epochOfCopied(bytes: Uint8Array, start: number): LeaderEpoch {
  * compaction gap the next batch continues from this one; after damage it continues from the previous one. If the
  * response has no next batch, this one is fetched again as the first of another response.
  */
-export function isInOrder(head: Uint8Array, next: Uint8Array | undefined, isFirst: boolean, log: CopyingLog): boolean {
+export function isInOrder(
+  header: Uint8Array,
+  next: Uint8Array | undefined,
+  isFirst: boolean,
+  log: CopyingLog,
+): boolean {
   const {
     epochs: { latestEpoch },
     leaderEpoch,
     logEndOffset,
     logStartOffset,
   } = log;
-  const epoch = epochOfCopied(head, 0);
-  const baseOffset = baseOffsetOf(head, 0);
+  const epoch = epochOfCopied(header, 0);
+  const baseOffset = baseOffsetOf(header, 0);
   const isUsual = epoch === latestEpoch || epoch === NO_EPOCH;
   if (isUsual && baseOffset === logEndOffset) return true;
-  const lastOffset = magicOf(head, 0) < MAGIC_V2 ? baseOffset : lastOffsetOf(head, 0);
+  const lastOffset = magicOf(header, 0) < MAGIC_V2 ? baseOffset : lastOffsetOf(header, 0);
   // DeleteRecords can put the start offset inside the first batch.
   const spansStart = logStartOffset === logEndOffset && lastOffset >= logEndOffset;
   if (baseOffset < logEndOffset && !spansStart) return false;
@@ -67,10 +72,10 @@ export function isInOrder(head: Uint8Array, next: Uint8Array | undefined, isFirs
   return isUsual || nextEpoch === NO_EPOCH || nextEpoch < latestEpoch || (latestEpoch < epoch && epoch <= nextEpoch);
 }
 
-/** Whether `head` is the header of a batch that starts at the log's end, in the current epoch, which the log has. */
-export function isNextBatch(head: Uint8Array, log: CopyingLog): boolean {
-  if (head.length < BATCH_HEADER_BYTES || log.epochs.latestEpoch !== log.leaderEpoch) return false;
-  return baseOffsetOf(head, 0) === log.logEndOffset && epochOfCopied(head, 0) === log.leaderEpoch;
+/** Whether `header` is the header of a batch that starts at the log's end, in the current epoch, which the log has. */
+export function isNextBatch(header: Uint8Array, log: CopyingLog): boolean {
+  if (header.length < BATCH_HEADER_BYTES || log.epochs.latestEpoch !== log.leaderEpoch) return false;
+  return baseOffsetOf(header, 0) === log.logEndOffset && epochOfCopied(header, 0) === log.leaderEpoch;
 }
 
 /** The log message of a follower that is stuck at a damaged batch. */

@@ -54,7 +54,7 @@ export interface FollowedPartition extends FollowerLog {
    * Resolves when a fetch may acknowledge the whole log; null if it may now. Awaiting `take` is not enough: records may
    * date from the previous leader or this node's own leadership, and an fsync may have failed.
    */
-  unsettled(): Promise<void> | null;
+  pendingWrites(): Promise<void> | null;
   /** Truncates at `offset`. A log that starts after `offset` is emptied and restarts at `leaderStart`. */
   truncate(offset: Offset, leaderStart: Offset): Promise<void>;
   beginAnew(offset: Offset): Promise<void>;

@@ -156,10 +156,10 @@ export class Follower implements FollowedPartition {
     let at = firstBatch;
     for (; at < endBatch; at++) {
       const batch = batches[at]!;
-      const head = batch[0]!;
-      if (!isNextBatch(head, this) || this.#mayHidePurge(head)) {
+      const firstChunk = batch[0]!;
+      if (!isNextBatch(firstChunk, this) || this.#mayHidePurge(firstChunk)) {
         if (isStreamed) throw needsFetch();
-        const verdict = this.#examine(head, batches[at + 1]?.[0], at === firstBatch, delivery);
+        const verdict = this.#examine(firstChunk, batches[at + 1]?.[0], at === firstBatch, delivery);
         if (verdict === "stop") break;
         if (verdict !== "append") return verdict;
       }
@@ -201,23 +201,23 @@ export class Follower implements FollowedPartition {
     return Math.max(rate.msAhead(this), this.#yieldsToAcks ? this.#copyDueMs - nowMs() : 0);
   }
 
-  /** Judges a fetched batch that does not simply continue the log. After a promise, the batch is fetched again. */
+  /** Evaluates a fetched batch that does not simply continue the log. After a promise, the batch is fetched again. */
   #examine(
-    head: Uint8Array,
+    firstChunk: Uint8Array,
     next: Uint8Array | undefined,
     isFirst: boolean,
     leader: Delivery,
   ): "append" | "stop" | Promise<void> {
     // A newer leader took over while the response was in flight, and its history may differ (KAFKA-18723).
-    if (epochOfCopied(head, 0) > this.leaderEpoch) return "stop";
-    const baseOffset = baseOffsetOf(head, 0);
+    if (epochOfCopied(firstChunk, 0) > this.leaderEpoch) return "stop";
+    const baseOffset = baseOffsetOf(firstChunk, 0);
     if (isFirst && this.#endsInside(baseOffset, leader)) return this.beginAnew(leader.logStartOffset);
-    if (isFirst && this.#endsInGap(head)) return this.truncate(baseOffset, leader.logStartOffset);
-    if (!isInOrder(head, next, isFirst, this)) return "stop";
-    if (!this.#mayHidePurge(head)) return "append";
+    if (isFirst && this.#endsInGap(firstChunk)) return this.truncate(baseOffset, leader.logStartOffset);
+    if (!isInOrder(firstChunk, next, isFirst, this)) return "stop";
+    if (!this.#mayHidePurge(firstChunk)) return "append";
     if (!isFirst) return "stop";
     // The high watermark covers the gaps that follow, so that a long copy writes the checkpoint once.
-    const below = Math.max(leader.highWatermark, lastOffsetOf(head, 0) + 1) as Offset;
+    const below = Math.max(leader.highWatermark, lastOffsetOf(firstChunk, 0) + 1) as Offset;
     return this.#partition.log.compaction.notePurge(below);
   }
 
@@ -247,7 +247,7 @@ export class Follower implements FollowedPartition {
     return this.#partition.log.written();
   }
 
-  unsettled(): Promise<void> | null {
+  pendingWrites(): Promise<void> | null {
     const { log } = this.#partition;
     return log.stableOffset >= log.logEndOffset || this.isBehind ? null : log.settled();
   }
@@ -262,18 +262,18 @@ export class Follower implements FollowedPartition {
   }
 
   /** The leader's compaction has removed records in or before this batch, of which this log has no note yet. */
-  #mayHidePurge(head: Uint8Array): boolean {
+  #mayHidePurge(firstChunk: Uint8Array): boolean {
     const { compaction, config, logEndOffset } = this.#partition.log;
-    if (!isCompacted(config) || magicOf(head, 0) !== MAGIC_V2) return false;
-    const nextOffset = lastOffsetOf(head, 0) + 1;
-    return nextOffset - logEndOffset > recordsCountOf(head, 0) && nextOffset > compaction.purgedBelow;
+    if (!isCompacted(config) || magicOf(firstChunk, 0) !== MAGIC_V2) return false;
+    const nextOffset = lastOffsetOf(firstChunk, 0) + 1;
+    return nextOffset - logEndOffset > recordsCountOf(firstChunk, 0) && nextOffset > compaction.purgedBelow;
   }
 
   /** This log ends inside an empty batch, with which the leader's salvage has replaced several lost ones. */
-  #endsInGap(head: Uint8Array): boolean {
-    if (baseOffsetOf(head, 0) >= this.logEndOffset || magicOf(head, 0) !== MAGIC_V2) return false;
-    const isEmpty = recordsCountOf(head, 0) === 0 && this.#partition.log.sizeBytes > 0;
-    return isEmpty && lastOffsetOf(head, 0) >= this.logEndOffset && !this.#options.isInSync();
+  #endsInGap(firstChunk: Uint8Array): boolean {
+    if (baseOffsetOf(firstChunk, 0) >= this.logEndOffset || magicOf(firstChunk, 0) !== MAGIC_V2) return false;
+    const isEmpty = recordsCountOf(firstChunk, 0) === 0 && this.#partition.log.sizeBytes > 0;
+    return isEmpty && lastOffsetOf(firstChunk, 0) >= this.logEndOffset && !this.#options.isInSync();
   }
 
   async #throttle(): Promise<void> {
@@ -350,7 +350,7 @@ export class Follower implements FollowedPartition {
 
   async #replace(truncate: (truncator: LogTruncator) => Promise<Log>): Promise<void> {
     const partition = this.#partition;
-    assert(partition.isFollowing, "a leader's log is cut", partition.topic, partition.index);
+    assert(partition.isFollowing, "a leader's log is truncated", partition.topic, partition.index);
     const { truncator } = this.#options;
     let log: Log;
     try {

@@ -15,7 +15,7 @@ export interface OtherBrokers {
     brokerId: number,
     call: Call<Q, S>,
     value: InputOfFields<Q>,
-    lane: string,
+    channel: string,
   ): Promise<ValueOfFields<S>>;
 }
 
@@ -42,12 +42,12 @@ export async function appendThere(
   peers: OtherBrokers,
   { index, topic }: { readonly topic: TopicImage; readonly index: number },
   records: Uint8Array,
-  lane: string,
+  channel: string,
 ): Promise<void> {
   const { id: topicId, name, partitions } = topic;
   const topicData = [{ name, topicId, partitionData: [{ index, records }] }];
   const request = { acks: -1, timeoutMs: COMMIT_MS_MAX / 2, topicData };
-  const { responses } = await peers.call(partitions[index]!.leader, PRODUCE, request, lane);
+  const { responses } = await peers.call(partitions[index]!.leader, PRODUCE, request, channel);
   const errorCode = responses[0]?.partitionResponses[0]?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR;
   if (errorCode !== ErrorCode.NONE) throw partitionError(name, index, errorCode);
 }

@@ -53,12 +53,12 @@ interface RangeFacts extends Readonly<Record<string, boolean>> {
   readonly beginsBehindUs: boolean;
 }
 
-export type RangeStep = "cut" | "begin anew" | "ask again";
+export type RangeStep = "truncate" | "begin anew" | "ask again";
 
 /** What a follower does when its end offset is out of range on the leader. */
 export const RANGE_TABLE: readonly Row<RangeStep, RangeFacts>[] = [
   // An unclean election lost the records beyond the leader's end offset.
-  { name: "cut", when: { endsBeforeUs: true } },
+  { name: "truncate", when: { endsBeforeUs: true } },
   // The leader's retention has deleted the records that the follower lacks.
   { name: "begin anew", when: { endsBeforeUs: false, beginsBehindUs: true } },
   // The leader's log has grown meanwhile.

@@ -1,7 +1,7 @@
 /** Decides on which connection a followed partition gets its records. No I/O and no allocation. */
 import { assert } from "../../core/base/assert.ts";
 
-/** Each mode has its own connection to the leader, called a lane. */
+/** Each mode has its own connection to the leader. */
 export type Mode =
   /** Every partition starts here, and returns here after any surprise, because only a fetcher handles errors. */
   | "fetching"
@@ -28,7 +28,7 @@ export interface ModeFacts {
   readonly mayStream: boolean;
 }
 
-export type LaneStates = Readonly<Record<Mode, { readonly isWorking: boolean }>>;
+export type ConnectionStates = Readonly<Record<Mode, { readonly isWorking: boolean }>>;
 
 type Exits = Readonly<Partial<Record<ModeEvent, readonly Mode[]>>>;
 
@@ -43,7 +43,7 @@ export const TRANSITIONS: Readonly<Record<Mode, Exits>> = {
   "streaming heavy": STREAM_EXITS,
 };
 
-/** The mode that the partition would take if every lane worked. */
+/** The mode that the partition would take if every connection worked. */
 export function wantedMode(mode: Mode, event: ModeEvent, facts: ModeFacts): Mode {
   switch (event) {
     case "fetched":
@@ -57,14 +57,16 @@ export function wantedMode(mode: Mode, event: ModeEvent, facts: ModeFacts): Mode
   }
 }
 
-/** A partition leaves a lane that serves it only for one that works, because new connections may be impossible. */
-export function nextMode(mode: Mode, event: ModeEvent, facts: ModeFacts, lanes: LaneStates): Mode {
+/**
+ * A partition leaves a connection that serves it only for one that works, because new connections may be impossible.
+ */
+export function nextMode(mode: Mode, event: ModeEvent, facts: ModeFacts, connections: ConnectionStates): Mode {
   const exits = TRANSITIONS[mode][event];
   assert(exits !== undefined, "an event that this mode does not have", mode, event);
   const wanted = wantedMode(mode, event, facts);
   if (wanted === mode) return mode;
   assert(exits.includes(wanted), "a transition that is not in the table", mode, wanted);
-  return event === "detached" || lanes[wanted].isWorking ? wanted : mode;
+  return event === "detached" || connections[wanted].isWorking ? wanted : mode;
 }
 
 function streamFor({ isHeavy }: ModeFacts): Mode {

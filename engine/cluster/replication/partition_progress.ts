@@ -2,7 +2,7 @@ import type { Clock } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
 import type { FollowedPartition } from "./followed_partition.ts";
 import { nextMode, wantedMode } from "./partition_mode.ts";
-import type { LaneStates, Mode, ModeEvent, ModeFacts } from "./partition_mode.ts";
+import type { ConnectionStates, Mode, ModeEvent, ModeFacts } from "./partition_mode.ts";
 
 /** A partition is heavy if one frame brings it this much, or a quarter of a smaller `replica.fetch.max.bytes`. */
 const HEAVY_BYTES = 256 * 1024;
@@ -13,12 +13,12 @@ const HEAVY_MS = 10_000;
 export interface ProgressContext {
   readonly clock: Clock;
   readonly settings: { readonly partitionBytesMax: number; readonly backoffMs: number };
-  readonly lanes: LaneStates & Readonly<Record<Mode, { open(): void }>>;
+  readonly connections: ConnectionStates & Readonly<Record<Mode, { open(): void }>>;
   /** Both nodes have streams enabled, and no stream has found this disk stalled. */
   readonly streamsTo: (disk: Disk) => boolean;
 }
 
-/** PartitionProgress: a followed partition's mode, and the facts that decide the next one. Owner: FetchLanes. */
+/** PartitionProgress: a followed partition's mode, and the facts that decide the next one. Owner: LeaderConnections. */
 export class PartitionProgress implements ModeFacts {
   readonly partition: FollowedPartition;
   readonly #context: ProgressContext;
@@ -60,14 +60,14 @@ export class PartitionProgress implements ModeFacts {
     this.#heavyUntilMs = clock.monotonicMs() + HEAVY_MS;
   }
 
-  /** Returns the mode after the event. A lane that is wanted but does not work is opened for a later event. */
+  /** Returns the mode after the event. A connection that is wanted but does not work is opened for a later event. */
   step(event: ModeEvent): Mode {
-    const { clock, lanes, settings } = this.#context;
+    const { clock, connections, settings } = this.#context;
     const mode = this.#mode;
-    const next = nextMode(mode, event, this, lanes);
+    const next = nextMode(mode, event, this, connections);
     if (next === mode) {
       const wanted = wantedMode(mode, event, this);
-      if (wanted !== mode) lanes[wanted].open();
+      if (wanted !== mode) connections[wanted].open();
       return mode;
     }
     if (event === "detached" || event === "stalled") this.#streamAtMs = clock.monotonicMs() + settings.backoffMs;

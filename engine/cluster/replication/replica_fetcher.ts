@@ -55,7 +55,7 @@ export interface FetcherOptions extends ConnectionOptions {
   readonly nodeId: number;
   /** The epoch of this broker's registration. A replica that fetches with a stale one cannot join the ISR. */
   readonly brokerEpoch: () => number;
-  /** Called when nothing is in flight for the partition, so that another lane may take it over. */
+  /** Called when nothing is in flight for the partition, so that another connection may take it over. */
   readonly took?: (partition: FollowedPartition) => void;
 }
 
@@ -116,7 +116,7 @@ export const TRUNCATION_MESSAGE = "truncated records that the leader does not ha
  *  F2  a response counts only for the leader epoch and the offset of its request
  *  F3  a partition that was added, was in a response or has ended its work is examined before the next fetch
  *
- * Owner: FetchLanes, which assigns the partitions. Errors: none; failures are logged and retried.
+ * Owner: LeaderConnections, which assigns the partitions. Errors: none; failures are logged and retried.
  */
 export class ReplicaFetcher {
   readonly #options: FetcherOptions;
@@ -294,9 +294,9 @@ export class ReplicaFetcher {
       this.#retryAtMs = Math.min(this.#retryAtMs, followed.notBeforeMs);
       return false;
     }
-    const unsettled = partition.unsettled(); // F1
-    if (unsettled !== null) {
-      void this.#whileBusy(followed, unsettled);
+    const pendingWrites = partition.pendingWrites(); // F1
+    if (pendingWrites !== null) {
+      void this.#whileBusy(followed, pendingWrites);
       return false;
     }
     if (!partition.isBehind) return true;
@@ -499,7 +499,7 @@ export class ReplicaFetcher {
     const unreal = partition.epochs.entries.find(({ epoch }) => epoch > leaderEpoch);
     if (unreal !== undefined) return this.#truncate(partition, unreal.startOffset, leaderStart);
     switch (rangeStep(partition.logEndOffset, leaderStart, leaderEnd)) {
-      case "cut":
+      case "truncate":
         return this.#truncate(partition, leaderEnd, leaderStart);
       case "begin anew":
         return partition.beginAnew(leaderStart);
@@ -638,7 +638,7 @@ function takeFetched(
     endBatch: batches.length,
     recordBytes: records.length,
   };
-  // The header of a partial batch helps to judge the order of the one before it.
+  // The header of a partial batch helps to evaluate the order of the one before it.
   if (wholeBytes < records.length) batches.push([records.subarray(wholeBytes)]);
   return partition.take(delivery, batches, scans.get(records) ?? null, "fetch");
 }

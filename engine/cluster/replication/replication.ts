@@ -11,7 +11,7 @@ import type { Partition, Successor } from "../../storage/partition/partition.ts"
 import { Follower } from "./follower.ts";
 import type { LogTruncator, Standing } from "./follower.ts";
 import { IsrKeeper } from "./isr_keeper.ts";
-import { FetchLanes } from "./fetch_lanes.ts";
+import { LeaderConnections } from "./leader_connections.ts";
 import { LinkedStart } from "./linked_start.ts";
 import type { LostLeaders } from "./lost_leaders.ts";
 import type { FetcherSettings } from "./replica_fetcher.ts";
@@ -49,7 +49,7 @@ export class Replication {
   readonly #rate: CopyRate;
   readonly #links: LinkedStart;
   /** By leader id. */
-  readonly #fetchers = new Map<number, FetchLanes>();
+  readonly #fetchers = new Map<number, LeaderConnections>();
   readonly #followed = new Map<Partition, Follower>();
   readonly #lifetime: Lifetime;
 
@@ -172,7 +172,7 @@ export class Replication {
     this.sickPeers?.traffic.forget(leaderId);
   }
 
-  #fetcherOf(leaderId: number): FetchLanes {
+  #fetcherOf(leaderId: number): LeaderConnections {
     const known = this.#fetchers.get(leaderId);
     if (known !== undefined) return known;
     const {
@@ -184,7 +184,7 @@ export class Replication {
       node: { nodeId },
       settings,
     } = this.#options;
-    const fetcher = new FetchLanes({
+    const fetcher = new LeaderConnections({
       brokerEpoch,
       clock,
       logger,

@@ -62,7 +62,7 @@ export class FollowedMetadata implements StoreMetadata {
     return false;
   }
 
-  settled(): Promise<void> {
+  drained(): Promise<void> {
     return Promise.resolve();
   }
 

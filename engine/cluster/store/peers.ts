@@ -9,8 +9,8 @@ import type { LostLeaders } from "../replication/lost_leaders.ts";
 export type ConnectPeer = (brokerId: number) => Promise<Client>;
 
 /**
- * Sends inter-broker requests over one connection per broker and lane, opened on demand and after a loss. Responses
- * come in order, so requests that may wait for different partitions take different lanes.
+ * Sends inter-broker requests over one connection per broker and channel, opened on demand and after a loss. Responses
+ * come in order, so requests that may wait for different partitions take different channels.
  *
  * Owner: one Store. Errors: KafkaError with COORDINATOR_NOT_AVAILABLE when there is no response.
  */
@@ -29,11 +29,11 @@ export class Peers {
     brokerId: number,
     call: Call<Q, S>,
     value: InputOfFields<Q>,
-    lane = "",
+    channel = "",
     version?: number,
   ): Promise<ValueOfFields<S>> {
     try {
-      const client = await this.#clientOf(brokerId, lane);
+      const client = await this.#clientOf(brokerId, channel);
       return await client.call(call, value, version);
     } catch (error) {
       if (!(error instanceof ConnectionLost)) throw error;
@@ -49,26 +49,26 @@ export class Peers {
 
   /** Disconnects from these brokers, so that pending requests fail now and can be retried elsewhere. */
   hangUp(isGone: (brokerId: number) => boolean): void {
-    for (const [brokerId, lanes] of this.#clients) {
+    for (const [brokerId, channels] of this.#clients) {
       if (!isGone(brokerId)) continue;
-      for (const connecting of lanes.values()) connecting.then((client) => client.close(), ignore);
+      for (const connecting of channels.values()) connecting.then((client) => client.close(), ignore);
       this.#clients.delete(brokerId);
     }
   }
 
-  async #clientOf(brokerId: number, lane: string): Promise<Client> {
+  async #clientOf(brokerId: number, channel: string): Promise<Client> {
     if (this.#isStopped) throw new ConnectionLost("this broker is stopping");
-    const lanes = this.#clients.get(brokerId) ?? new Map<string, Promise<Client>>();
-    const connecting = lanes.get(lane) ?? this.#connect(brokerId);
-    this.#clients.set(brokerId, lanes.set(lane, connecting));
+    const channels = this.#clients.get(brokerId) ?? new Map<string, Promise<Client>>();
+    const connecting = channels.get(channel) ?? this.#connect(brokerId);
+    this.#clients.set(brokerId, channels.set(channel, connecting));
     try {
       const client = await connecting;
       if (!client.isLost) return client;
     } catch (error) {
-      if (lanes.get(lane) === connecting) lanes.delete(lane);
+      if (channels.get(channel) === connecting) channels.delete(channel);
       throw error;
     }
-    if (lanes.get(lane) === connecting) lanes.delete(lane);
-    return this.#clientOf(brokerId, lane);
+    if (channels.get(channel) === connecting) channels.delete(channel);
+    return this.#clientOf(brokerId, channel);
   }
 }

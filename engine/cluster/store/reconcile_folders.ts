@@ -36,7 +36,7 @@ export function reconcileFolders(
 }
 
 /** After `reconcileFolders`. Only other replicas can make up for a lost directory. */
-export function settleLostFolders(directory: LogDirectories, node: StartingNode, logger: Logger): void {
+export function resolveLostFolders(directory: LogDirectories, node: StartingNode, logger: Logger): void {
   const { dir, disk, image, peers } = node;
   if (peers === null) {
     const noted = readLostNote(disk, dir).filter(({ topic, topicId }) => image.topic(topic)?.id === topicId);

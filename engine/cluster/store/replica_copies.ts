@@ -18,7 +18,7 @@ const LIST_OFFSETS = { request: listOffsetsRequest, response: listOffsetsRespons
 /** The first version with topic ids; Apache Kafka has it since 3.1. */
 const FETCH_VERSION = 13;
 /** Large responses must not hold up transaction markers. */
-const LANE = "repair";
+const CHANNEL = "repair";
 const DAMAGE_CODES: ReadonlySet<unknown> = new Set([ErrorCode.CORRUPT_MESSAGE, ErrorCode.KAFKA_STORAGE_ERROR]);
 
 /**
@@ -61,7 +61,7 @@ async function offsetOn(peers: Peers, brokerId: number, log: LogView, timestamp:
   const topics = [{ name: log.topic, partitions: [{ partitionIndex: log.partition, timestamp }] }];
   try {
     const request = { replicaId: DEBUGGING_REPLICA_ID, isolationLevel: 0, topics };
-    const found = (await peers.call(brokerId, LIST_OFFSETS, request, LANE)).topics[0]?.partitions[0];
+    const found = (await peers.call(brokerId, LIST_OFFSETS, request, CHANNEL)).topics[0]?.partitions[0];
     return found?.errorCode === ErrorCode.NONE && found.offset >= 0 ? found.offset : null;
   } catch (error) {
     if (!(error instanceof KafkaError)) throw error;
@@ -88,7 +88,7 @@ async function fetchCopy(
         topics: [{ topic, topicId, partitions: [{ partition, fetchOffset, partitionMaxBytes: maxBytes }] }],
         forgottenTopicsData: [],
       },
-      LANE,
+      CHANNEL,
       FETCH_VERSION,
     );
     const { errorCode, records } = responses[0]?.partitions[0] ?? {};

@@ -154,6 +154,6 @@ export function identifyDirectories(
     throw new DataDirectoryError("FOREIGN", `${why} in ${META_PROPERTIES_FILE}`);
   }
   directories.identify(ids, missing);
-  const placeOf: PlaceOf = (topic, partition, named) => directories.settle(topic, partition, named);
+  const placeOf: PlaceOf = (topic, partition, named) => directories.resolvePlace(topic, partition, named);
   return { ids: [...ids.slice(directories.isFirstApart ? 1 : 0), ...missing], placeOf };
 }

@@ -39,7 +39,7 @@ import { OnDemandTopics, createOwnTopics } from "./topic_creation.ts";
 import type { CreateTopics } from "./topic_creation.ts";
 import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 import { deletedByLastRun } from "./interrupted_deletions.ts";
-import { isRemoved, reconcileFolders, settleLostFolders } from "./reconcile_folders.ts";
+import { isRemoved, reconcileFolders, resolveLostFolders } from "./reconcile_folders.ts";
 import type { RunEnd } from "../../storage/log/run_end.ts";
 import { ClockMemory } from "./clock_memory.ts";
 import { DiskFault } from "../../core/model/errors.ts";
@@ -137,7 +137,7 @@ export class Store implements MetadataAccess {
     const wasInterrupted = this.peers === null && directory.runEnd !== "clean";
     reconcileFolders(directory, metadata.image, this.nodeId, () =>
       wasInterrupted ? deletedByLastRun(options.disk, `${options.dir}/${METADATA_LOG_DIRECTORY}`) : new Set());
-    settleLostFolders(directory, this, logger);
+    resolveLostFolders(directory, this, logger);
     directory.start({
       onReopened: (log) => this.partitions.openedAt(log.topic, log.partition)?.replaceLog(log),
       describe: (topic, partition) => this.#topics.describe(topic, partition),

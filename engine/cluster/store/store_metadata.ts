@@ -37,7 +37,7 @@ export interface StoreMetadata {
   /** Whether a deletion of this existing topic is pending. */
   isDeleting(name: string): boolean;
   /** Resolves when the pending changes are committed, or have failed. */
-  settled(): Promise<void>;
+  drained(): Promise<void>;
   /** Resolves to false if a write failed. */
   close(): Promise<boolean>;
 }
@@ -112,8 +112,8 @@ export class OwnMetadata implements StoreMetadata {
     return this.#log.isDeleting(name);
   }
 
-  settled(): Promise<void> {
-    return this.#log.settled();
+  drained(): Promise<void> {
+    return this.#log.drained();
   }
 
   async close(): Promise<boolean> {

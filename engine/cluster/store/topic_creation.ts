@@ -32,7 +32,7 @@ export async function createOwnTopics(
     }, how);
     if (!mustWait) return created;
     try {
-      await metadata.settled();
+      await metadata.drained();
       await directory.persistDeletions();
     } catch (failure) {
       if (!(failure instanceof KafkaError)) throw failure;

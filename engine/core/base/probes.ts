@@ -38,7 +38,7 @@ export type Probe =
   | "produce request is verified on a thread"
   | "write-behind pins a receive buffer"
   | "stream window is full"
-  | "partition enters the far lane"
+  | "partition starts to catch up"
   | "Raft snapshot fetched in pieces"
   | "Raft log truncated or replaced"
   | "witnesses elect a leader"

@@ -19,7 +19,7 @@ import { partOf, planErasure } from "./stream_parts.ts";
 import type { StreamPart } from "./stream_parts.ts";
 
 const KEY_LOOKUP = { request: keyLookupRequest, response: keyLookupResponse };
-const ANSWER_MS_MAX = 10_000;
+const RESPONSE_MS_MAX = 10_000;
 
 export interface TopicContext extends ExpiryContext {
   /** Null if this node has none that it can open. */
@@ -86,15 +86,15 @@ export class OtherPartition {
   async #inTime<Result>(work: (local: OwnedPartition | null) => Promise<Result>): Promise<Result> {
     const replica = await this.#context.replicaOf(this.#topic, this.#index);
     const isLed = replica?.partition.isLed === true && replica.partition.leadership?.hasReachedEpoch !== false;
-    return this.#context.lifetime.within(ANSWER_MS_MAX, work(isLed ? replica : null), () => {
+    return this.#context.lifetime.within(RESPONSE_MS_MAX, work(isLed ? replica : null), () => {
       throw this.#silence(ErrorCode.REQUEST_TIMED_OUT, "its leader is slow");
     });
   }
 
   /** A leader that has been replaced without knowing it lacks the latest writes. */
   async #isConfirmed(witnesses: readonly number[], leaderEpoch: number): Promise<boolean> {
-    const answers = await Promise.allSettled(witnesses.map((id) => this.#ask(id, Role.WITNESS, [])));
-    return answers.every((answer) => answer.status === "fulfilled" && answer.value.leaderEpoch <= leaderEpoch);
+    const responses = await Promise.allSettled(witnesses.map((id) => this.#ask(id, Role.WITNESS, [])));
+    return responses.every((response) => response.status === "fulfilled" && response.value.leaderEpoch <= leaderEpoch);
   }
 
   async #ask(nodeId: number, role: number, queries: StreamQuery[]): Promise<PartitionFindings> {
@@ -110,6 +110,6 @@ export class OtherPartition {
   }
 
   #silence(errorCode: ErrorCode, reason: string): KafkaError {
-    return new KafkaError(errorCode, `${this.#topic.name}-${this.#index} cannot answer: ${reason}`);
+    return new KafkaError(errorCode, `${this.#topic.name}-${this.#index} cannot respond: ${reason}`);
   }
 }

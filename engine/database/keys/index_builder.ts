@@ -44,7 +44,7 @@ export class IndexBuilder {
   #rebuilt: IndexState | null = null;
   /** Lookups start no rebuild until the next compaction, because each would fail on the same batch. */
   #hasRebuildFailed = false;
-  /** The log's `settledSwapCount` when the latest build began. A stored state predates all swaps. */
+  /** The log's `finishedSwapCount` when the latest build began. A stored state predates all swaps. */
   #builtAfterSwaps = 0;
   /** The log's `recopyCount` when each state was begun. */
   readonly #recopyCounts = new WeakMap<IndexState, number>();
@@ -89,7 +89,7 @@ export class IndexBuilder {
     if (
       this.#state !== null &&
       !this.#isPurging &&
-      this.#builtAfterSwaps < this.#partition.log.compaction.settledSwapCount
+      this.#builtAfterSwaps < this.#partition.log.compaction.finishedSwapCount
     ) {
       this.#hasRebuildFailed = false;
       await this.rebuild();
@@ -139,7 +139,7 @@ export class IndexBuilder {
       if (!(await this.#matchesLog(loaded))) return;
       this.#state = this.#stateOf(loaded);
       // The owner rebuilds its files, and a reader then loads them again.
-      if (!this.#files.isWritable) this.#builtAfterSwaps = this.#partition.log.compaction.settledSwapCount;
+      if (!this.#files.isWritable) this.#builtAfterSwaps = this.#partition.log.compaction.finishedSwapCount;
       this.#hasBeenCurrent = this.#state.runs.isSaved = true;
     } finally {
       if (this.#state === null) for (const { store } of loaded.runs) this.#files.release(store);
@@ -231,7 +231,7 @@ export class IndexBuilder {
   }
 
   #stateOf(checkpoint: Checkpoint): IndexState {
-    if (checkpoint === NO_CHECKPOINT) this.#builtAfterSwaps = this.#partition.log.compaction.settledSwapCount;
+    if (checkpoint === NO_CHECKPOINT) this.#builtAfterSwaps = this.#partition.log.compaction.finishedSwapCount;
     const parts = { partition: this.#partition, files: this.#files, clock: this.#machine.clock };
     const state = new IndexState(parts, checkpoint, () => this.#host.erasureId);
     this.#recopyCounts.set(state, this.#partition.log.compaction.recopyCount);

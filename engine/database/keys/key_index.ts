@@ -94,7 +94,7 @@ export class KeyIndex {
   }
 
   /** Resolves to the key's last record when the outcome of all its appends so far is known. */
-  async untilSettled(key: SearchKey, own: OwnTransaction | null = null): Promise<RecordLocation | null> {
+  async untilDecided(key: SearchKey, own: OwnTransaction | null = null): Promise<RecordLocation | null> {
     return this.#unlessDeleted(await this.#query(this.#pending.endOf(key, own), (state) => state.latest(key)));
   }
 

@@ -240,7 +240,7 @@ export class LogReader {
       end,
       maxBytes,
       onOutOfRange: resetsToEarliest ? "restart" : "fail",
-      room: memory?.room,
+      allocate: memory?.allocate,
       during: keepingAlive,
       giveWay: () => endOfTick(clock),
     };

@@ -27,7 +27,7 @@ export class ReadMemory {
   }
 
   /** Invalidates the previously returned buffer. Fields extracted from it stay valid. */
-  readonly room = (byteCount: number): Uint8Array => {
+  readonly allocate = (byteCount: number): Uint8Array => {
     this.#blockSource = null;
     if (this.#isHeld || this.#bytes.length < byteCount) {
       this.#bytes = new Uint8Array(byteCount);

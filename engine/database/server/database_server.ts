@@ -47,9 +47,10 @@ export class DatabaseServer implements Service {
   }
 
   readonly lookUp: Service["lookUp"] = async (request, call) =>
-    new LookupCall(await this.#served, this.#proofs, call).answer(request);
+    new LookupCall(await this.#served, this.#proofs, call).respond(request);
 
-  readonly write: Service["write"] = async (request, call) => new WriteCall(await this.#served, request, call).answer();
+  readonly write: Service["write"] = async (request, call) =>
+    new WriteCall(await this.#served, request, call).respond();
 
   readonly maintain: Service["maintain"] = async (request, call) => {
     const served = await this.#served;

@@ -39,7 +39,7 @@ const ITEMS_PER_CLOCK_CHECK = 64;
 const NEEDS = [READ_TOPIC];
 const NO_FINDINGS = { witnesses: [], found: [], results: [] };
 const FOUND_LATER: FoundRecord = { ...NOTHING_FOUND, offset: ASK_AGAIN };
-const ANSWERED_LATER: Result = { errorCode: ErrorCode.REQUEST_TIMED_OUT, records: [] };
+const NOT_READY: Result = { errorCode: ErrorCode.REQUEST_TIMED_OUT, records: [] };
 
 /** One key or query. */
 interface Item {
@@ -66,7 +66,7 @@ export class LookupCall {
     this.#turn = new Turn(call.services.clock);
   }
 
-  async answer({ maxWaitMs, partitions }: ValueOf<typeof keyLookupRequest>): Promise<Response> {
+  async respond({ maxWaitMs, partitions }: ValueOf<typeof keyLookupRequest>): Promise<Response> {
     const { clock, quotas, store } = this.#call.services;
     const count = partitions.reduce((sum, { keys, queries }) => sum + 1 + keys.length + queries.length, 0);
     this.#deadlineMs = clock.monotonicMs() + Math.min(maxWaitMs, LOOKUP_WAIT_MS_MAX);
@@ -97,9 +97,9 @@ export class LookupCall {
     requireLed(partition);
     const items = itemsOf(asked, partition.highWatermark);
     const found = asked.keys.map(() => FOUND_LATER);
-    const results = asked.queries.map(() => ANSWERED_LATER);
+    const results = asked.queries.map(() => NOT_READY);
     try {
-      if (items.length > 0) await this.#answerItems(target, items, found, results);
+      if (items.length > 0) await this.#runItems(target, items, found, results);
       if (asked.role === Role.COMMITTING_LEADER && partition.leadership !== null) await this.#proofs.prove(partition);
     } finally {
       // A log that is being truncated fails reads as if its topic had been deleted.
@@ -128,13 +128,13 @@ export class LookupCall {
 
   /** A broker may have no right but ClusterAction. Throws KafkaError. */
   #needsOf({ keys, queries }: PartitionLookup): typeof NEEDS {
-    const rights = this.#call.services.access?.rightsOf(this.#call);
-    if (rights === undefined) return NEEDS;
+    const permissions = this.#call.services.access?.permissionsOf(this.#call);
+    if (permissions === undefined) return NEEDS;
     const ofBrokers = queries.filter(({ kind }) => kind === QueryKind.STREAM_PART || kind === QueryKind.EXPIRE_PART);
-    if (ofBrokers.length > 0 && !rights.allow(ACT_IN_CLUSTER)) {
+    if (ofBrokers.length > 0 && !permissions.allow(ACT_IN_CLUSTER)) {
       throw new KafkaError(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, "only a broker may expire streams");
     }
-    return keys.length === 0 && ofBrokers.length === queries.length && rights.has(ACT_IN_CLUSTER) ? [] : NEEDS;
+    return keys.length === 0 && ofBrokers.length === queries.length && permissions.has(ACT_IN_CLUSTER) ? [] : NEEDS;
   }
 
   /** A replica that has led or followed in a later epoch has that in its log, even if it has restarted since. */
@@ -148,7 +148,7 @@ export class LookupCall {
     return { errorCode: ErrorCode.NONE, leaderEpoch: latest, ...NO_FINDINGS };
   }
 
-  async #answerItems(target: OwnedPartition, items: Item[], found: FoundRecord[], results: Result[]): Promise<void> {
+  async #runItems(target: OwnedPartition, items: Item[], found: FoundRecord[], results: Result[]): Promise<void> {
     const isCovered = ({ key, needed, query }: Item): boolean =>
       query?.kind === QueryKind.MISSED_NOTHING ||
       target.index?.covers(query?.kind === QueryKind.KEYS ? null : key, needed) === true;
@@ -156,13 +156,13 @@ export class LookupCall {
     const isReady = (): boolean => (waiting = waiting.filter((item) => !isCovered(item))).length === 0;
     if (!isReady()) await this.#served.until(target, isReady, this.#deadlineMs);
     const late = new Set(waiting);
-    const answer = (at: number): Soon<unknown> => {
+    const respond = (at: number): Soon<unknown> => {
       const { key, query } = items[at]!;
       if (query === null) {
         const latest = attempt(() => this.#queries.latest(target, key!, true), postpone);
         return latest instanceof Promise ? latest.then((record) => (found[at] = record)) : (found[at] = latest);
       }
-      return this.#queries.answer(target, query, key).then(
+      return this.#queries.run(target, query, key).then(
         (result) => (results[at - found.length] = { errorCode: ErrorCode.NONE, ...result }),
         (error: unknown) => (results[at - found.length] = { ...refusalOf(error), records: [] }),
       );
@@ -170,8 +170,8 @@ export class LookupCall {
     let next = 0;
     const read = async (): Promise<void> => {
       for (let at = next++; at < items.length && !this.#queries.isFull; at = next++) {
-        const answered = late.has(items[at]!) ? null : answer(at);
-        if (answered instanceof Promise) await answered;
+        const running = late.has(items[at]!) ? null : respond(at);
+        if (running instanceof Promise) await running;
         if ((at + 1) % ITEMS_PER_CLOCK_CHECK === 0 && this.#turn.isOver) await this.#turn.next();
       }
     };

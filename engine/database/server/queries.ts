@@ -60,7 +60,7 @@ export class Queries {
   }
 
   /** Rejects with KafkaError. */
-  async answer(target: OwnedPartition, query: Query, key: SearchKey | null): Promise<Result> {
+  async run(target: OwnedPartition, query: Query, key: SearchKey | null): Promise<Result> {
     if (query.count < 1 || query.count > QUERY_COUNT_MAX) throw invalid(`count is not from 1 to ${QUERY_COUNT_MAX}`);
     if (query.kind === QueryKind.MISSED_NOTHING) {
       const wanted = key !== null && query.isPrefix ? new KeyPrefix(key.bytes) : key;

@@ -50,8 +50,8 @@ export class ServedPartitions {
   topicOf(call: Call, topicId: Uuid, needs: readonly Need[]): TopicImage {
     const topic = this.engine.image.topicById(topicId);
     if (topic === undefined) throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_ID, `no topic has the id ${topicId}`);
-    const rights = call.services.access?.rightsOf(call);
-    if (rights !== undefined && !needs.every((need) => rights.allow(need, topic.name))) {
+    const permissions = call.services.access?.permissionsOf(call);
+    if (permissions !== undefined && !needs.every((need) => permissions.allow(need, topic.name))) {
       throw new KafkaError(ErrorCode.TOPIC_AUTHORIZATION_FAILED, "this user is not authorized for the topic");
     }
     if (isInternalTopic(topic.name) || topic.name === REMOTE_METADATA_TOPIC) {

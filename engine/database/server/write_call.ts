@@ -8,7 +8,7 @@ import type { ValueOf } from "../../core/wire/schema.ts";
 import { within } from "../../io/async/wait.ts";
 import { positionMetadata, positionOffset } from "../../server/coordinators/group/committed_offset.ts";
 import type { AnswerOf, Call } from "../../server/kafka/call.ts";
-import { mayNotErase, refusalOfErasures } from "../../server/kafka/erasure_rights.ts";
+import { mayNotErase, refusalOfErasures } from "../../server/kafka/erasure_permissions.ts";
 import { ADDS_SINCE_VERSION, verifyTransaction } from "../../server/kafka/handlers/produce_verification.ts";
 import { READ_GROUP, READ_TOPIC, WRITE_ID, WRITE_TOPIC } from "../../server/security/needs.ts";
 import type { VerificationGuard } from "../../storage/segment/verification.ts";
@@ -52,7 +52,7 @@ export class WriteCall {
     this.#call = call;
   }
 
-  async answer(): Promise<Response> {
+  async respond(): Promise<Response> {
     try {
       await this.#admit();
       await this.#prepareBatches();
@@ -79,8 +79,8 @@ export class WriteCall {
     if (count + positions.length > WRITE_ITEMS_MAX) {
       throw transactionalId === null ? needsTransaction() : invalid(`more than ${WRITE_ITEMS_MAX} conditions`);
     }
-    const rights = call.services.access?.rightsOf(call);
-    if (transactionalId !== null && rights?.allow(WRITE_ID, transactionalId) === false) {
+    const permissions = call.services.access?.permissionsOf(call);
+    if (transactionalId !== null && permissions?.allow(WRITE_ID, transactionalId) === false) {
       throw new KafkaError(ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, `not authorized for ${transactionalId}`);
     }
     if (served.engine.store.peers !== null && (partitions.length !== 1 || positions.length > 0))
@@ -103,7 +103,7 @@ export class WriteCall {
     }
     if (new Set(this.#parts.map(({ target }) => target)).size < partitions.length) throw invalid("a partition twice");
     for (const position of positions) {
-      if (rights?.allow(READ_GROUP, position.name) === false) {
+      if (permissions?.allow(READ_GROUP, position.name) === false) {
         throw new KafkaError(ErrorCode.GROUP_AUTHORIZATION_FAILED, `not authorized for the group ${position.name}`);
       }
       this.#saves.push(this.#planSave(position));

@@ -66,7 +66,7 @@ export class LastOffsetCondition implements PartitionCondition {
   async prepare(): Promise<void> {
     for (const target of this.#searched) {
       target.requireServed();
-      await target.withIndex((index) => index.untilSettled(this.key, this.own));
+      await target.withIndex((index) => index.untilDecided(this.key, this.own));
     }
     for (const { target } of this.#suspects) {
       const query = { key: this.key, from: this.expected!, to: this.expected! + 1, isReverse: false, count: 1 };

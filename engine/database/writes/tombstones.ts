@@ -19,7 +19,7 @@ export async function tombstonesElsewhere(deletions: readonly Deletion[], clock:
     for (const target of topic.all) {
       if (target === routed) continue;
       target.requireServed();
-      const location = await target.withIndex((index) => index.untilSettled(search));
+      const location = await target.withIndex((index) => index.untilDecided(search));
       if (location?.isTombstone === false) records.push({ input, target: owned(target) });
     }
     if (turn.isOver) await turn.next();

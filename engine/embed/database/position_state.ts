@@ -12,7 +12,7 @@ export class PositionState implements Position {
   /** By partition: the leader epoch that goes with the saved offset. */
   readonly #epochs = new Map<number, number>();
   /** Its own saves that are appended and not durable yet, oldest first. */
-  readonly #unsettled: Map<number, number | null>[] = [];
+  readonly #pending: Map<number, number | null>[] = [];
   /** As of the last save, which may end after the deletion of the topic. */
   #targets: readonly Target[] = [];
   #readerCount = 0;
@@ -80,27 +80,27 @@ export class PositionState implements Position {
       verify: (storedIn) => firsts?.forEach((first, at) => this.#requireUnmoved(at, first, storedIn(at))),
       conflictAt: (partition, stored) => this.#conflictAt(partition, stored),
       begun: () => {
-        assert(!this.#unsettled.includes(own), "a position's save is appended twice", this.name);
-        this.#unsettled.push(own);
+        assert(!this.#pending.includes(own), "a position's save is appended twice", this.name);
+        this.#pending.push(own);
       },
-      ended: (isCommitted) => this.#settle(own, isCommitted),
+      ended: (isCommitted) => this.#finish(own, isCommitted),
     };
   }
 
   /** A plain save can end before an earlier atomic one, which must not take the position back afterwards. */
-  #settle(offsets: Map<number, number | null>, isCommitted: boolean): void {
-    const at = this.#unsettled.indexOf(offsets);
+  #finish(offsets: Map<number, number | null>, isCommitted: boolean): void {
+    const at = this.#pending.indexOf(offsets);
     if (at < 0) return;
-    this.#unsettled.splice(at, 1);
+    this.#pending.splice(at, 1);
     for (const [partition, offset] of isCommitted ? offsets : []) {
       this.#saved.set(partition, offset);
       this.#epochs.set(partition, offset === null ? -1 : this.#targets[partition]!.epochBefore(offset));
-      for (let earlier = 0; earlier < at; earlier++) this.#unsettled[earlier]!.delete(partition);
+      for (let earlier = 0; earlier < at; earlier++) this.#pending[earlier]!.delete(partition);
     }
   }
 
   #expectedIn(partition: number): number | null {
-    return (this.#unsettled.findLast((offsets) => offsets.has(partition)) ?? this.#saved).get(partition) ?? null;
+    return (this.#pending.findLast((offsets) => offsets.has(partition)) ?? this.#saved).get(partition) ?? null;
   }
 
   #requireUnmoved(partition: number, firstProcessed: number, actual: number | null): void {

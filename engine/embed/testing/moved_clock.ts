@@ -51,13 +51,13 @@ export class MovedClock extends LeapingClock {
 
   async advance(ms: number, isBusy: () => boolean): Promise<void> {
     requireWhole("ms", ms, 0, TIME_MS_MAX - this.wallMs());
-    await this.settled(isBusy); // a running maintenance pass would not restart
+    await this.untilIdle(isBusy); // a running maintenance pass would not restart
     this.leap(ms);
-    await this.settled(isBusy);
+    await this.untilIdle(isBusy);
   }
 
   /** `isBusy` reports work that the clock does not schedule. */
-  async settled(isBusy: () => boolean): Promise<void> {
+  async untilIdle(isBusy: () => boolean): Promise<void> {
     for (let [turn, quiet] = [0, 0]; turn < TURNS_MAX && quiet < QUIET_TURNS; turn++) {
       const before = this.#slices;
       await pause(1);

@@ -155,7 +155,7 @@ class Kit implements TestBroker {
   async records(topic: string, options: RecordsOptions = {}): Promise<ReadRecord[]> {
     requireKnown(options, RECORDS_OPTIONS);
     const how = withDefaults(options);
-    await this.#clock.settled(this.#isReplicating); // a commit is acknowledged before its markers are written
+    await this.#clock.untilIdle(this.#isReplicating); // a commit is acknowledged before its markers are written
     return this.#read(topic, how);
   }
 

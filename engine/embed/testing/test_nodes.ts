@@ -73,7 +73,7 @@ export interface FirstPorts {
 }
 
 /** A node's place in the cluster, which outlasts a stop. */
-interface Seat {
+interface NodeSlot {
   readonly nodeId: number;
   readonly port: number;
   registryPort: number | null;
@@ -91,7 +91,7 @@ interface Seat {
 export class TestNodes {
   readonly #options: NodesOptions;
   /** The controller, if there is one, and then the brokers in the order of their ids. */
-  readonly #seats: Seat[] = [];
+  readonly #slots: NodeSlot[] = [];
   readonly #stops = new AsyncDisposableStack();
   #clusterId: string | null = null;
 
@@ -101,26 +101,26 @@ export class TestNodes {
 
   /** The running ones, in the order of their ids. */
   get brokers(): Broker[] {
-    return this.#seats.flatMap(({ node }) => node?.broker ?? []);
+    return this.#slots.flatMap(({ node }) => node?.broker ?? []);
   }
 
   /** Of all brokers, including stopped ones. */
   get ports(): number[] {
-    return this.#seats.filter(({ nodeId }) => nodeId !== CONTROLLER_ID).map(({ port }) => port);
+    return this.#slots.filter(({ nodeId }) => nodeId !== CONTROLLER_ID).map(({ port }) => port);
   }
 
   get registryPorts(): number[] {
-    return this.#seats.flatMap(({ registryPort }) => registryPort ?? []);
+    return this.#slots.flatMap(({ registryPort }) => registryPort ?? []);
   }
 
   /** Call `stop` also when this rejects. */
   async start(count: number, { port, registryPort }: FirstPorts): Promise<void> {
     const fixed = Object.keys(this.#options.properties).find((name) => FIXED.test(name));
     if (fixed !== undefined) throw new UsageError(`${fixed}: a test broker sets it by itself: leave it out`);
-    this.#stops.defer(atExit(() => this.#seats.forEach(removeData)));
-    for (let nodeId = 1; nodeId <= count; nodeId++) this.#seats.push(this.#seat(nodeId, nodeId === 1 ? port : 0));
-    if (registryPort !== null) this.#seats.forEach((seat, at) => (seat.registryPort = at === 0 ? registryPort : 0));
-    if (count > 1) this.#seats.unshift(this.#seat(CONTROLLER_ID, 0));
+    this.#stops.defer(atExit(() => this.#slots.forEach(removeData)));
+    for (let nodeId = 1; nodeId <= count; nodeId++) this.#slots.push(this.#newSlot(nodeId, nodeId === 1 ? port : 0));
+    if (registryPort !== null) this.#slots.forEach((slot, at) => (slot.registryPort = at === 0 ? registryPort : 0));
+    if (count > 1) this.#slots.unshift(this.#newSlot(CONTROLLER_ID, 0));
     this.#stops.defer(() => this.#stopAll(false));
     await this.startAll();
   }
@@ -132,82 +132,82 @@ export class TestNodes {
   /** Stops every node and deletes its data, but keeps its port. */
   async wipe(): Promise<void> {
     await this.#stopAll(true);
-    this.#seats.forEach(removeData);
+    this.#slots.forEach(removeData);
   }
 
   async startAll(): Promise<void> {
     const nodes: Node[] = [];
-    for (const seat of this.#seats) nodes.push(await this.#start(seat));
+    for (const slot of this.#slots) nodes.push(await this.#start(slot));
     await Promise.all(nodes.map(({ ready }) => ready));
   }
 
   isRunning(id: number): boolean {
-    return this.#seatOf(id).node !== null;
+    return this.#slotOf(id).node !== null;
   }
 
   /** The port is not reserved meanwhile: KafkaJS tries another broker only if the connection is refused. */
   async stopBroker(id: number): Promise<void> {
-    const seat = this.#seatOf(id);
-    const { node } = seat;
-    seat.node = null;
+    const slot = this.#slotOf(id);
+    const { node } = slot;
+    slot.node = null;
     await node?.stop(HAND_OVER_MS_MAX);
   }
 
   async startBroker(id: number): Promise<void> {
-    const seat = this.#seatOf(id);
-    seat.held ??= hold(seat.port);
-    await this.#start(seat);
+    const slot = this.#slotOf(id);
+    slot.held ??= hold(slot.port);
+    await this.#start(slot);
   }
 
-  #seatOf(id: number): Seat {
-    return this.#seats.find(({ nodeId }) => nodeId === id)!;
+  #slotOf(id: number): NodeSlot {
+    return this.#slots.find(({ nodeId }) => nodeId === id)!;
   }
 
   /** A node must know its port before it listens. */
-  #seat(nodeId: number, port: number): Seat {
+  #newSlot(nodeId: number, port: number): NodeSlot {
     const held = hold(port, "leave it out");
-    const seat: Seat = { nodeId, port: held.port, registryPort: null, held, scratch: null, node: null };
+    const slot: NodeSlot = { nodeId, port: held.port, registryPort: null, held, scratch: null, node: null };
     this.#stops.defer(() => {
-      seat.held?.stop();
-      removeData(seat);
+      slot.held?.stop();
+      removeData(slot);
     });
-    return seat;
+    return slot;
   }
 
   #stopAll(keepsPorts: boolean): Promise<void> {
     const stops = new AsyncDisposableStack();
-    for (const seat of this.#seats) {
+    for (const slot of this.#slots) {
       stops.defer(async () => {
-        const stopped = seat.node?.stop();
-        seat.node = null;
+        const stopped = slot.node?.stop();
+        slot.node = null;
         this.#options.machine.clock.leap(STOP_ANSWERS_MS_MAX); // a client that was left open must not hold up the test
         await stopped;
-        if (keepsPorts) seat.held ??= hold(seat.port);
+        if (keepsPorts) slot.held ??= hold(slot.port);
       });
     }
     return stops.disposeAsync();
   }
 
-  #propertiesOf({ nodeId, port }: Seat): ConfigValues {
+  #propertiesOf({ nodeId, port }: NodeSlot): ConfigValues {
     const count = this.ports.length;
     const listeners = `${nodeId === CONTROLLER_ID ? "CONTROLLER" : "PLAINTEXT"}://${HOST}:${port}`;
     if (count === 1) return { listeners };
     return {
       ...clusterDefaults(count),
       "controller.listener.names": "CONTROLLER",
-      "controller.quorum.voters": `${CONTROLLER_ID}@${HOST}:${this.#seatOf(CONTROLLER_ID).port}`,
+      "controller.quorum.voters": `${CONTROLLER_ID}@${HOST}:${this.#slotOf(CONTROLLER_ID).port}`,
       "process.roles": nodeId === CONTROLLER_ID ? "controller" : "broker",
       listeners,
     };
   }
 
-  async #start(seat: Seat): Promise<Node> {
+  async #start(slot: NodeSlot): Promise<Node> {
     const { apis, machine, properties, syncs } = this.#options;
-    const { nodeId } = seat;
-    const isNew = seat.scratch === null;
-    const dir = (seat.scratch ??= scratchDirectory()).path;
+    const { nodeId } = slot;
+    const isNew = slot.scratch === null;
+    const dir = (slot.scratch ??= scratchDirectory()).path;
     const config = configOf(
-      { dir, properties: { ...DEFAULTS, ...this.#propertiesOf(seat), ...properties } },
+      { dir, properties: { ...DEFAULTS, ...this.#propertiesOf(slot), ...properties } },
       { "node.id": nodeId },
     );
     const disk = scratchDisk((path) => syncs.sync(path));
@@ -224,23 +224,23 @@ export class TestNodes {
       diskOf: () => disk,
       dialerOf: () => SYSTEM_DIALER,
       netOf() {
-        seat.held?.stop(); // in the same tick as the node listens
-        seat.held = null;
+        slot.held?.stop(); // in the same tick as the node listens
+        slot.held = null;
         return newNet();
       },
     };
-    const registry = seat.registryPort === null ? undefined : { host: HOST, port: seat.registryPort };
+    const registry = slot.registryPort === null ? undefined : { host: HOST, port: slot.registryPort };
     const node = await startNode(platform, { config, dirs: [dir], logger: machine.logger, apis, registry });
-    seat.registryPort = node.registry?.port ?? null;
-    seat.node = node;
+    slot.registryPort = node.registry?.port ?? null;
+    slot.node = node;
     this.#clusterId = node.clusterId;
     return node;
   }
 }
 
-function removeData(seat: Seat): void {
-  seat.scratch?.[Symbol.dispose]();
-  seat.scratch = null;
+function removeData(slot: NodeSlot): void {
+  slot.scratch?.[Symbol.dispose]();
+  slot.scratch = null;
 }
 
 function hold(port: number, advice = "stop what listens there"): Listener {

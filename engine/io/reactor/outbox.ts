@@ -4,7 +4,7 @@ import { Command } from "../../../native/shard.ts";
 import { assert } from "../../core/base/assert.ts";
 import type { FileReader } from "../disk.ts";
 import type { Recheck } from "../net.ts";
-import type { Lane, Reactor } from "./reactor.ts";
+import type { Poller, Reactor } from "./reactor.ts";
 import { SendJob } from "./send_job.ts";
 
 /** Under TLS, more than this gets a larger write buffer. */
@@ -27,7 +27,7 @@ export class Outbox {
   readonly #slot: Slot;
   #running: SendJob;
   /** Null if no job is running. It stays set until the event loop observes the completion. */
-  #lane: Lane | null = null;
+  #poller: Poller | null = null;
   #isWatched = false;
   #isCanceled = false;
 
@@ -40,7 +40,7 @@ export class Outbox {
 
   /** Bytes accepted but not yet passed to the kernel. */
   get pendingBytes(): number {
-    const running = this.#lane === null ? 0 : this.#running.sendBytes - this.#slot.jobSentBytes;
+    const running = this.#poller === null ? 0 : this.#running.sendBytes - this.#slot.jobSentBytes;
     return running + this.next.sendBytes;
   }
 
@@ -58,7 +58,7 @@ export class Outbox {
 
   /** True: a job runs, and its end will be reported. */
   watch(): boolean {
-    if (this.#lane === null || this.#isWatched) return this.#isWatched;
+    if (this.#poller === null || this.#isWatched) return this.#isWatched;
     if (this.#slot.watchJob()) return (this.#isWatched = true);
     this.ended();
     return false;
@@ -66,40 +66,40 @@ export class Outbox {
 
   /** Called after the loop's shard has run. Releases the job's resources now, or when its completion is reported. */
   reclaim(): void {
-    if (this.#lane?.shard.isThread === false) this.watch();
+    if (this.#poller?.shard.isThread === false) this.watch();
   }
 
   /** Hands `next` to a shard. No job may be running. */
-  start(lane: Lane, isAwaited: boolean): void {
+  start(poller: Poller, isAwaited: boolean): void {
     assert(this.#running.length === 0, "a send job starts while another is running", this.#running.length);
     const job = this.next;
     const reactor = this.#reactor;
     this.next = this.#running;
     this.#running = job;
-    this.#lane = lane;
-    this.#isWatched = isAwaited || (lane.shard.isThread && !job.isLight);
+    this.#poller = poller;
+    this.#isWatched = isAwaited || (poller.shard.isThread && !job.isLight);
     let kind: JobKind = job.sendBytes > SMALL_BYTES_MAX ? JobKind.LARGE : JobKind.SMALL;
     if (job.uncopiedBytes === 0) reactor.yieldingJobs = YIELDING_JOBS;
     if (job.sendBytes >= BULK_BYTES_MIN) {
-      lane.largeJobs++;
+      poller.largeJobs++;
       if (reactor.yieldingJobs > 0) kind = JobKind.YIELDING;
       reactor.yieldingJobs = Math.max(0, reactor.yieldingJobs - 1);
     }
     this.#slot.setJob(job.address, kind, this.#isWatched, job.isStale);
-    reactor.command(lane, Command.SEND, this.#slot, job.seal());
+    reactor.command(poller, Command.SEND, this.#slot, job.seal());
   }
 
   /** After ShardEvent.STALE. Rejects if a file range must not be sent. */
   async resume(): Promise<void> {
     await this.#running.recheck();
-    if (!this.#isCanceled) this.#reactor.command(this.#lane!, Command.RESUME, this.#slot);
+    if (!this.#isCanceled) this.#reactor.command(this.#poller!, Command.RESUME, this.#slot);
   }
 
   /** The shard is done with the job. */
   ended(): void {
-    if (this.#lane !== null && this.#running.sendBytes >= BULK_BYTES_MIN) this.#lane.largeJobs--;
+    if (this.#poller !== null && this.#running.sendBytes >= BULK_BYTES_MIN) this.#poller.largeJobs--;
     this.#running.clear();
-    this.#lane = null;
+    this.#poller = null;
     this.#isWatched = false;
   }
 
@@ -107,7 +107,7 @@ export class Outbox {
   cancel(): boolean {
     this.#isCanceled = true;
     this.next.clear();
-    if (this.#lane !== null) this.#reactor.command(this.#lane, Command.CANCEL, this.#slot);
-    return this.#lane !== null;
+    if (this.#poller !== null) this.#reactor.command(this.#poller, Command.CANCEL, this.#slot);
+    return this.#poller !== null;
   }
 }

@@ -8,7 +8,7 @@ import { assert } from "../../core/base/assert.ts";
 import { LoadGauge, processCpuMs } from "../placement.ts";
 import type { IoMode } from "../placement.ts";
 import { JobResources } from "./send_job.ts";
-import { SendRoom } from "./send_room.ts";
+import { SendBuffers } from "./send_buffers.ts";
 import { SlabPool } from "./slabs.ts";
 import type { Slab } from "./slabs.ts";
 import { FEWER_THREADS, noteRefusal } from "../../../native/refusals.ts";
@@ -36,7 +36,7 @@ export interface Member {
 }
 
 /** A shard, and what the loop knows about it. */
-export interface Lane {
+export interface Poller {
   readonly shard: Shard;
   readonly onEvent: OnEvent;
   readonly slabs: Set<Slab>;
@@ -67,7 +67,7 @@ export class Reactor {
   readonly calls: ReactorCalls;
   readonly slabs: SlabPool;
   readonly jobs: JobResources;
-  readonly sendRoom: SendRoom;
+  readonly sendBuffers: SendBuffers;
   /** The member that last received data, and its number of consecutive reads. */
   served: Member | null = null;
   servedInRow = 0;
@@ -82,8 +82,8 @@ export class Reactor {
   readonly #gauge = new LoadGauge(processCpuMs);
   /** Indexed by slot ID. */
   readonly #members: (Member | null)[] = [];
-  /** Lane 0 belongs to the event loop, and the rest to threads. */
-  readonly #lanes: Lane[] = [];
+  /** Poller 0 belongs to the event loop, and the rest to threads. */
+  readonly #pollers: Poller[] = [];
   #doorbell: Doorbell | null = null;
   #memberCount = 0;
   #socketCount = 0;
@@ -100,11 +100,11 @@ export class Reactor {
     this.#mode = mode;
     this.slabs = new SlabPool(calls);
     this.jobs = new JobResources(filesMax);
-    this.sendRoom = new SendRoom(native);
+    this.sendBuffers = new SendBuffers(native);
   }
 
-  get loop(): Lane {
-    return this.#lanes[0]!;
+  get loop(): Poller {
+    return this.#pollers[0]!;
   }
 
   /** Whether sockets belong on threads now. */
@@ -137,26 +137,26 @@ export class Reactor {
     this.#members[slot.id] = null;
     this.calls.freeSlot(slot);
     this.#memberCount--;
-    if (!isListener && --this.#socketCount === 0 && this.#lanes.length > 1) this.#tidySoon();
+    if (!isListener && --this.#socketCount === 0 && this.#pollers.length > 1) this.#tidySoon();
   }
 
   /** Picks one of `count` threads round-robin, or the loop if there are none. */
-  nextThread(count: number): Lane {
+  nextThread(count: number): Poller {
     return count === 0 ? this.loop : this.#thread(this.#nextThread++ % count);
   }
 
   /** Of `count` threads, one with the fewest large jobs; the loop if there is none. */
-  idlestThread(count: number): Lane {
+  idlestThread(count: number): Poller {
     let idlest = count === 0 ? this.loop : this.#thread(0);
     for (let index = 1; index < count && idlest.largeJobs > 0; index++) {
-      const lane = this.#thread(index);
-      if (lane.largeJobs < idlest.largeJobs) idlest = lane;
+      const poller = this.#thread(index);
+      if (poller.largeJobs < idlest.largeJobs) idlest = poller;
     }
     return idlest;
   }
 
-  command(lane: Lane, kind: Command, slot: Slot, value = 0): void {
-    lane.shard.command(kind, slot.address, value);
+  command(poller: Poller, kind: Command, slot: Slot, value = 0): void {
+    poller.shard.command(kind, slot.address, value);
     this.#planFlush();
   }
 
@@ -169,54 +169,54 @@ export class Reactor {
   }
 
   #open(): void {
-    const loop = this.#addLane(this.calls.openShard());
+    const loop = this.#addPoller(this.calls.openShard());
     try {
       this.#doorbell = this.calls.openDoorbell(loop.shard, this.#turn);
     } catch (error) {
-      this.#closeLanes(0);
+      this.#closePollers(0);
       throw error;
     }
   }
 
   /** If a thread cannot be started, falls back to the last existing thread or to the loop. */
-  #thread(index: number): Lane {
+  #thread(index: number): Poller {
     try {
-      while (this.#lanes.length <= index + 1) this.#addLane(this.calls.openShard(this.loop.shard));
+      while (this.#pollers.length <= index + 1) this.#addPoller(this.calls.openShard(this.loop.shard));
     } catch (error) {
       if (!(error instanceof NativeError)) throw error;
       noteRefusal("a network thread", error.code, FEWER_THREADS);
     }
-    return this.#lanes[index + 1] ?? this.#lanes.at(-1)!;
+    return this.#pollers[index + 1] ?? this.#pollers.at(-1)!;
   }
 
-  #addLane(shard: Shard): Lane {
+  #addPoller(shard: Shard): Poller {
     const onEvent: OnEvent = (kind, slotId, slabId, at, value) => {
-      if (kind === ShardEvent.SLAB_FULL) return this.#replaceSlab(lane, this.slabs.byId(slabId));
+      if (kind === ShardEvent.SLAB_FULL) return this.#replaceSlab(poller, this.slabs.byId(slabId));
       if (kind === ShardEvent.COPYING) return noteRefusal("sendfile", errnoName(value), COPIED_INSTEAD);
       const member = this.#members[slotId]!;
       if (kind !== ShardEvent.DATA) return member.onEvent(kind, value);
       this.servedInRow = this.served === member ? this.servedInRow + 1 : 1;
       this.served = member;
-      member.onData((lane.current = this.slabs.byId(slabId)), at, value);
+      member.onData((poller.current = this.slabs.byId(slabId)), at, value);
     };
-    const lane: Lane = { shard, onEvent, slabs: new Set(), current: null, largeJobs: 0 };
-    if (this.#lanes.push(lane) === 2) process.on("exit", this.#haltThreads);
-    while (lane.slabs.size < SLABS_A_SHARD) this.#giveSlab(lane);
+    const poller: Poller = { shard, onEvent, slabs: new Set(), current: null, largeJobs: 0 };
+    if (this.#pollers.push(poller) === 2) process.on("exit", this.#haltThreads);
+    while (poller.slabs.size < SLABS_A_SHARD) this.#giveSlab(poller);
     shard.submit();
-    return lane;
+    return poller;
   }
 
-  #giveSlab(lane: Lane): void {
+  #giveSlab(poller: Poller): void {
     const slab = this.slabs.take();
-    lane.slabs.add(slab);
-    lane.shard.command(Command.TAKE_SLAB, slab.address, slab.id);
+    poller.slabs.add(slab);
+    poller.shard.command(Command.TAKE_SLAB, slab.address, slab.id);
   }
 
-  #replaceSlab(lane: Lane, full: Slab): void {
-    lane.current = null;
-    lane.slabs.delete(full);
+  #replaceSlab(poller: Poller, full: Slab): void {
+    poller.current = null;
+    poller.slabs.delete(full);
     this.slabs.filled(full);
-    this.#giveSlab(lane);
+    this.#giveSlab(poller);
     this.#planFlush();
     this.#tidySoon();
   }
@@ -226,7 +226,7 @@ export class Reactor {
     this.turnBytes = this.#flushedBytes = 0;
     this.#gauge.look(performance.now());
     shard.poll(current !== null && !current.isInUse && !current.isKept);
-    for (const lane of this.#lanes) lane.shard.collect(lane.onEvent);
+    for (const poller of this.#pollers) poller.shard.collect(poller.onEvent);
     this.#closeIfUnused();
   };
 
@@ -259,8 +259,8 @@ export class Reactor {
     for (const member of dirty) member.flush();
     let isSubmitted = true;
     // Threads get their commands first, so they run in parallel with the loop's shard.
-    for (let index = this.#lanes.length - 1; index >= 0; index--) {
-      if (!this.#lanes[index]!.shard.submit()) isSubmitted = false;
+    for (let index = this.#pollers.length - 1; index >= 0; index--) {
+      if (!this.#pollers[index]!.shard.submit()) isSubmitted = false;
     }
     for (const member of dirty) member.flushed();
     this.#flushedBytes = this.turnBytes;
@@ -270,7 +270,7 @@ export class Reactor {
   #tidySoon(): void {
     this.#tidyTimer ??= setTimeout(() => {
       this.#tidyTimer = null;
-      if (this.#socketCount === 0) this.#closeLanes(1);
+      if (this.#socketCount === 0) this.#closePollers(1);
       if (this.slabs.trim()) this.#tidySoon();
     }, TIDY_MS).unref();
   }
@@ -279,7 +279,7 @@ export class Reactor {
     if (this.#memberCount > 0) return;
     this.#doorbell?.close();
     this.#doorbell = null;
-    this.#closeLanes(0);
+    this.#closePollers(0);
     // Deno's test runner reports a pending timer as a leak, even if it is unref'd.
     if (this.#tidyTimer !== null) clearTimeout(this.#tidyTimer);
     this.#tidyTimer = null;
@@ -287,13 +287,13 @@ export class Reactor {
   }
 
   readonly #haltThreads = (): void => {
-    for (const { shard } of this.#lanes.slice(1)) shard.halt();
+    for (const { shard } of this.#pollers.slice(1)) shard.halt();
   };
 
   /** Closes the threads first, because they signal the loop's eventfd. */
-  #closeLanes(from: 0 | 1): void {
+  #closePollers(from: 0 | 1): void {
     process.off("exit", this.#haltThreads);
-    for (const { shard, slabs } of this.#lanes.splice(from).reverse()) {
+    for (const { shard, slabs } of this.#pollers.splice(from).reverse()) {
       shard.close();
       for (const slab of slabs) this.slabs.filled(slab);
     }

@@ -103,7 +103,7 @@ export class ReactorListener implements Member, SocketHome {
     // If the kernel rejects a size it keeps its default, which affects only performance.
     if (sendBytes > 0) native.setSendBuffer(fd, sendBytes);
     if (receiveBytes > 0) native.setReceiveBuffer(fd, receiveBytes);
-    const room = sendBytes > 0 && isSendGrowing === true ? { descriptor: fd, sendBytes } : null;
+    const bufferUser = sendBytes > 0 && isSendGrowing === true ? { descriptor: fd, sendBytes } : null;
     const addresses = {
       localAddress: addressText(local.ip),
       localPort: local.port,
@@ -112,7 +112,7 @@ export class ReactorListener implements Member, SocketHome {
     };
     let socket: ReactorSocket | null = null;
     try {
-      socket = new ReactorSocket(this, addresses, fd, room);
+      socket = new ReactorSocket(this, addresses, fd, bufferUser);
       socket.attach(this.#options.accept(socket));
     } catch (error) {
       if (socket !== null) return socket.fail(error);

@@ -10,9 +10,9 @@ import type { PeerIdentity, Recheck, Socket, SocketAddresses, SocketHandler } fr
 import { Inbox } from "./inbox.ts";
 import { BULK_BYTES_MIN, Outbox } from "./outbox.ts";
 import type { ThreadCounts } from "../placement.ts";
-import type { Lane, Member, Reactor } from "./reactor.ts";
-import { ROOM_BYTES } from "./send_room.ts";
-import type { RoomUser } from "./send_room.ts";
+import type { Poller, Member, Reactor } from "./reactor.ts";
+import { SEND_BUFFER_BYTES } from "./send_buffers.ts";
+import type { SendBufferUser } from "./send_buffers.ts";
 import type { Slab } from "./slabs.ts";
 import type { Logger } from "../logger.ts";
 
@@ -58,8 +58,9 @@ export interface SocketHome {
 type Phase = "open" | "leaving" | "closing";
 
 /**
- * ReactorSocket: an accepted connection, or that of a BorrowingStream. One lane reads it and runs its jobs, except for
- * bulk plaintext sends. It changes lanes only while no job is running, and after the old lane confirms the stop.
+ * ReactorSocket: an accepted connection, or that of a BorrowingStream. One poller reads it and runs its jobs, except
+ * for bulk plaintext sends. It changes pollers only while no job is running, and after the old poller confirms the
+ * stop.
  *
  * Owner: its listener's handler, until `close` or `onClose`. Errors: a handler exception resets the connection.
  */
@@ -77,10 +78,10 @@ export class ReactorSocket implements Socket, Member {
   readonly #inbox: Inbox;
   readonly #outbox: Outbox;
   /** Null: its send buffer keeps its size. */
-  readonly #room: RoomUser | null;
+  readonly #bufferUser: SendBufferUser | null;
   #handler: SocketHandler | null = null;
   #phase: Phase = "open";
-  #lane: Lane;
+  #poller: Poller;
   /** The number of outstanding ShardEvent.STOPPED events. */
   #stops = 0;
   #isReading = false;
@@ -97,7 +98,7 @@ export class ReactorSocket implements Socket, Member {
   #timer: ReturnType<typeof setTimeout> | null = null;
 
   /** Throws NativeError, in which case the caller still owns the descriptor. */
-  constructor(home: SocketHome, addresses: SocketAddresses, fd: number, room: RoomUser | null) {
+  constructor(home: SocketHome, addresses: SocketAddresses, fd: number, bufferUser: SendBufferUser | null) {
     const { reactor, threads, tls } = home;
     this.localAddress = addresses.localAddress;
     this.localPort = addresses.localPort;
@@ -107,12 +108,12 @@ export class ReactorSocket implements Socket, Member {
     this.#home = home;
     this.#reactor = reactor;
     this.#fd = fd;
-    this.#room = room;
+    this.#bufferUser = bufferUser;
     this.#slot = reactor.join(this, fd, false);
     this.#inbox = new Inbox(reactor.slabs);
     this.#outbox = new Outbox(reactor, this.#slot);
     // A handshake takes a millisecond, so it runs on a network thread if there is one.
-    this.#lane = tls === null ? this.#wantedLane(reactor.loop) : reactor.nextThread(threads.forSockets);
+    this.#poller = tls === null ? this.#wantedPoller(reactor.loop) : reactor.nextThread(threads.forSockets);
   }
 
   /** A null handler rejects the connection. */
@@ -135,7 +136,7 @@ export class ReactorSocket implements Socket, Member {
     const mustWait = this.#isPaused || this.identity === null || this.#inbox.isHolding;
     if (mustWait) return this.#inbox.hold(this.#handler!, slab, at, count);
     this.#isFirst = true;
-    if (this.#lane.shard.isThread !== this.#belongsOnThread) this.#move();
+    if (this.#poller.shard.isThread !== this.#belongsOnThread) this.#move();
     try {
       this.#inbox.deliver(this.#handler!, slab, at, count);
     } catch (error) {
@@ -160,7 +161,7 @@ export class ReactorSocket implements Socket, Member {
     this.#slot.readUntil(position);
     // The shard may have stopped at the previous limit.
     const mayRead = this.#isReading && this.identity !== null;
-    if (mayRead) this.#reactor.command(this.#lane, Command.READ, this.#slot);
+    if (mayRead) this.#reactor.command(this.#poller, Command.READ, this.#slot);
   }
 
   clampWindow(bytes: number): void {
@@ -197,7 +198,7 @@ export class ReactorSocket implements Socket, Member {
     const hasStarted = this.#handler !== null || this.#phase === "leaving";
     if (isWanted === this.#isReading || this.#stops > 0 || this.#phase === "closing" || !hasStarted) return;
     this.#isReading = isWanted;
-    this.#reactor.command(this.#lane, isWanted ? Command.READ : Command.STOP, this.#slot);
+    this.#reactor.command(this.#poller, isWanted ? Command.READ : Command.STOP, this.#slot);
   }
 
   // Sending
@@ -250,7 +251,7 @@ export class ReactorSocket implements Socket, Member {
   #startJob(isAwaited: boolean): void {
     const outbox = this.#outbox;
     if (outbox.next.length === 0 || this.#stops > 0 || this.identity === null || outbox.watch()) return;
-    outbox.start(this.#laneFor(outbox.next.sendBytes), isAwaited);
+    outbox.start(this.#pollerFor(outbox.next.sendBytes), isAwaited);
   }
 
   flushed(): void {
@@ -261,20 +262,20 @@ export class ReactorSocket implements Socket, Member {
    * The loop serves a lone reader fastest, because a thread adds a wake-up at the start and end of each job. That holds
    * only if no other client would be delayed and the kernel accepts the whole job at once.
    */
-  #laneFor(bytes: number): Lane {
+  #pollerFor(bytes: number): Poller {
     const reactor = this.#reactor;
     const isBulk = bytes >= BULK_BYTES_MIN;
-    const hasRoom = isBulk && this.#room !== null && reactor.sendRoom.take(this.#room);
-    if (this.#hasTls || this.#lane.shard.isThread) return this.#lane;
+    const hasBuffer = isBulk && this.#bufferUser !== null && reactor.sendBuffers.take(this.#bufferUser);
+    if (this.#hasTls || this.#poller.shard.isThread) return this.#poller;
     const { forBulk } = this.#home.threads;
     if (!isBulk) {
       const isHelped = bytes >= HELPED_BYTES_MIN && reactor.turnBytes >= HELPED_TURN_BYTES_MIN;
-      return isHelped ? reactor.nextThread(Math.min(1, forBulk)) : this.#lane;
+      return isHelped ? reactor.nextThread(Math.min(1, forBulk)) : this.#poller;
     }
     const isAlone = reactor.served === this && reactor.servedInRow >= ALONE_MIN;
-    const isForLoop = hasRoom && isAlone && this.#isFirst && bytes <= ROOM_BYTES;
+    const isForLoop = hasBuffer && isAlone && this.#isFirst && bytes <= SEND_BUFFER_BYTES;
     this.#isFirst = false;
-    return isForLoop ? this.#lane : reactor.idlestThread(forBulk);
+    return isForLoop ? this.#poller : reactor.idlestThread(forBulk);
   }
 
   #sent(): void {
@@ -288,13 +289,13 @@ export class ReactorSocket implements Socket, Member {
     this.#closeIfDone();
   }
 
-  // Lanes
+  // Pollers
 
   get #belongsOnThread(): boolean {
     return this.#home.threads.forSockets > 0 && this.#reactor.isSpread;
   }
 
-  #wantedLane(current: Lane): Lane {
+  #wantedPoller(current: Poller): Poller {
     if (!this.#belongsOnThread) return this.#reactor.loop;
     return current.shard.isThread ? current : this.#reactor.nextThread(this.#home.threads.forSockets);
   }
@@ -307,7 +308,7 @@ export class ReactorSocket implements Socket, Member {
   #requestStop(): void {
     this.#stops++;
     this.#isReading = false;
-    this.#reactor.command(this.#lane, Command.STOP_AND_TELL, this.#slot);
+    this.#reactor.command(this.#poller, Command.STOP_AND_TELL, this.#slot);
   }
 
   /** Called once all shards have released the socket. */
@@ -318,7 +319,7 @@ export class ReactorSocket implements Socket, Member {
       this.identity = this.#home.tls!.admit(this.#slot, this.remoteAddress);
       if (this.identity === null) return this.abort();
     }
-    this.#lane = this.#wantedLane(this.#lane);
+    this.#poller = this.#wantedPoller(this.#poller);
     this.#startJob(true);
     this.#catchUp();
   }
@@ -432,7 +433,7 @@ export class ReactorSocket implements Socket, Member {
     const tlsError = this.identity == null ? null : this.#home.tls!.errorOf(this.#slot);
     if (tlsError !== null) logReset(this.#home.logger, this.remoteAddress, `TLS failed (${tlsError})`);
     if (this.#hasTls) this.#home.tls!.end(this.#slot);
-    if (this.#room !== null) reactor.sendRoom.leave(this.#room);
+    if (this.#bufferUser !== null) reactor.sendBuffers.leave(this.#bufferUser);
     reactor.native.close(this.#fd);
     reactor.leave(this.#slot, false);
   }

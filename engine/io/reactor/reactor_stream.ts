@@ -4,7 +4,7 @@ import type { TcpEvents, TcpStream } from "../tcp_stream.ts";
 import { connectSocket } from "./connecting.ts";
 import { FrameReceiver } from "./frame_receiver.ts";
 import { BULK_BYTES_MIN, Outbox } from "./outbox.ts";
-import type { Lane, Member, Reactor } from "./reactor.ts";
+import type { Poller, Member, Reactor } from "./reactor.ts";
 import type { Slab } from "./slabs.ts";
 
 /** Reads are small, because bytes read before a frame's length is known need an extra copy. */
@@ -23,8 +23,8 @@ export class ReactorStream implements TcpStream, Member {
   readonly #outbox: Outbox;
   readonly #events: TcpEvents;
   readonly #receiver: FrameReceiver;
-  /** The lane that reads the socket. */
-  #lane: Lane;
+  /** The poller that reads the socket. */
+  #poller: Poller;
   /** Writes that did not fit in the outbox. */
   #queue: Uint8Array[] = [];
   #queuedBytes = 0;
@@ -41,7 +41,7 @@ export class ReactorStream implements TcpStream, Member {
     });
     this.#slot = reactor.join(this, fd, false);
     this.#slot.limitReads(READ_BYTES_MAX);
-    this.#lane = reactor.loop;
+    this.#poller = reactor.loop;
     this.#outbox = new Outbox(reactor, this.#slot);
     reactor.command(reactor.loop, Command.READ, this.#slot);
   }
@@ -62,8 +62,8 @@ export class ReactorStream implements TcpStream, Member {
     if (missing.length < BULK_BYTES_MIN || reactor.socketThreads === 0 || !reactor.isSpread) return;
     reactor.command(reactor.loop, Command.STOP, this.#slot);
     // The loop's shard must stop reading before another shard starts.
-    if (reactor.loop.shard.submit()) this.#lane = reactor.nextThread(reactor.socketThreads);
-    reactor.command(this.#lane, Command.READ, this.#slot);
+    if (reactor.loop.shard.submit()) this.#poller = reactor.nextThread(reactor.socketThreads);
+    reactor.command(this.#poller, Command.READ, this.#slot);
   }
 
   get heldBytes(): number {
@@ -72,9 +72,9 @@ export class ReactorStream implements TcpStream, Member {
   }
 
   #filled(): void {
-    if (this.#lane.shard.isThread) {
-      this.#lane = this.#reactor.loop;
-      this.#reactor.command(this.#lane, Command.READ, this.#slot);
+    if (this.#poller.shard.isThread) {
+      this.#poller = this.#reactor.loop;
+      this.#reactor.command(this.#poller, Command.READ, this.#slot);
     }
     this.#guarded(() => this.#receiver.filled());
   }
@@ -151,7 +151,7 @@ export class ReactorStream implements TcpStream, Member {
   #end(error: Error | null): void {
     if (this.#stops !== null) return;
     this.#stops = this.#outbox.cancel() ? 2 : 1;
-    this.#reactor.command(this.#lane, Command.STOP_AND_TELL, this.#slot);
+    this.#reactor.command(this.#poller, Command.STOP_AND_TELL, this.#slot);
     this.#reactor.letGo();
     this.#queue = [];
     this.#wakeDrainWaiters();

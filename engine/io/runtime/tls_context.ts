@@ -128,7 +128,7 @@ export class TlsIdentity {
 
   /**
    * Why other nodes would reject this node after a change to these settings, or null. The trust store in use stands
-   * for theirs, and the new one must accept the certificate too. A store that cannot be loaded is not judged.
+   * for theirs, and the new one must accept the certificate too. A store that cannot be loaded is not evaluated.
    */
   faultOfChange(settings: TlsSettings, demands: PeerDemands): string | null {
     this.#reloadIfChanged(); // the trust store's file may just have got a new CA

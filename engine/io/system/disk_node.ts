@@ -25,7 +25,7 @@ import { Volume } from "../volume/volume.ts";
 import { syncTogether } from "./sync_together.ts";
 import { WriteBack } from "./write_back.ts";
 import { DiskThreads } from "./disk_threads.ts";
-import { writeWhole, writeWholeBeside } from "./whole_write.ts";
+import { writeWhole, writeWholeOnThread } from "./whole_write.ts";
 import { openLockedFile, unlinkLockedFile } from "./locked_file.ts";
 import { OpenQueue } from "./open_queue.ts";
 import { SyncPace } from "./sync_pace.ts";
@@ -490,7 +490,7 @@ export class NodeDisk implements Disk {
   #fillBeside(threads: DiskThreads, fd: number, path: string, bytes: Uint8Array): Promise<void> {
     return new Promise((resolve, reject) => {
       const write = { fd, path, pieces: [bytes], position: 0 };
-      writeWholeBeside(threads, this.#latch, write, (fault) => (fault === null ? resolve() : reject(fault)));
+      writeWholeOnThread(threads, this.#latch, write, (fault) => (fault === null ? resolve() : reject(fault)));
     });
   }
 

@@ -30,7 +30,7 @@ import type { WriteBack } from "./write_back.ts";
 import { RunningSync } from "./running_sync.ts";
 import { errorOf, settleSync } from "./sync_result.ts";
 import type { DiskThreads } from "./disk_threads.ts";
-import { writeWhole, writeWholeBeside } from "./whole_write.ts";
+import { writeWhole, writeWholeOnThread } from "./whole_write.ts";
 import { openDataFile, openDataFileOn } from "./open_data_file.ts";
 import type { OpenQueue } from "./open_queue.ts";
 import type { SyncPace } from "./sync_pace.ts";
@@ -195,7 +195,7 @@ export class NodeDiskFile implements DiskFile {
     latch.guard("write", this.path);
     const fd = this.#pin();
     return new Promise((resolve, reject) => {
-      writeWholeBeside(threads, latch, { fd, path: this.path, pieces, position }, (fault, end) => {
+      writeWholeOnThread(threads, latch, { fd, path: this.path, pieces, position }, (fault, end) => {
         // Not before: a sync that began meanwhile does not cover it.
         this.#slot.noteWrite();
         if (fault === null && !this.#slot.dropped) this.#wrote(position, end);
@@ -401,7 +401,7 @@ export class NodeDiskFile implements DiskFile {
     this.#finishPages(write);
     const whole = this.#buffered(fd, write);
     const sync = (fault: unknown): void => (fault === null ? fs.fdatasync(fd, afterDriveFlush(fd, done)) : done(fault));
-    if (threads !== null) return writeWholeBeside(threads, latch, whole, sync);
+    if (threads !== null) return writeWholeOnThread(threads, latch, whole, sync);
     try {
       writeWhole(native, latch, whole);
     } catch (error) {

@@ -30,7 +30,7 @@ export function writeWhole(native: Native, latch: FaultLatch, write: WholeWrite)
 }
 
 /** Like `writeWhole`, on an I/O thread. `done` receives the fault, or null and the end position. */
-export function writeWholeBeside(
+export function writeWholeOnThread(
   threads: DiskThreads,
   latch: FaultLatch,
   { fd, path, pieces, position }: WholeWrite,

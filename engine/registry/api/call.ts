@@ -8,7 +8,7 @@ import type { Candidate } from "../state/candidate.ts";
 import { isInContext, isPositiveInt, isReference } from "../state/model.ts";
 import type { Plan } from "../state/model.ts";
 import type { PlanContext } from "../state/plan_context.ts";
-import type { Permissions } from "./permissions.ts";
+import type { RegistryPermissions } from "./permissions.ts";
 import type { StoredVersion } from "../state/registry_state.ts";
 
 export interface ApiCall extends PlanContext {
@@ -16,7 +16,7 @@ export interface ApiCall extends PlanContext {
   readonly args: readonly string[];
   readonly query: URLSearchParams;
   readonly body: string;
-  readonly permissions: Permissions;
+  readonly permissions: RegistryPermissions;
   readonly clusterId: string;
   /** Makes the plan while no other is made, and resolves when its changes are committed. */
   readonly change: <Result>(plan: () => Plan<Result> | Promise<Plan<Result>>) => Promise<Result>;

@@ -1,5 +1,5 @@
 import { Operation, ResourceType, SUBJECT_ACL_PREFIX, includesOperation } from "../../core/model/acl.ts";
-import type { Rights } from "../../server/security/authorizer.ts";
+import type { Permissions } from "../../server/security/authorizer.ts";
 import { ALTER_CLUSTER_CONFIGS } from "../../server/security/needs.ts";
 import { RegistryCode, RegistryError } from "../state/errors.ts";
 
@@ -15,18 +15,21 @@ type OperationName = keyof typeof OPERATIONS;
  * What one user may do in the registry. A subject has its own ACLs and, if it is named TOPIC-key or TOPIC-value, those
  * of the topic as well. A denial in either wins.
  */
-export class Permissions {
-  readonly #rights: Rights | null;
+export class RegistryPermissions {
+  readonly #permissions: Permissions | null;
 
-  /** Null rights allow everything. */
-  constructor(rights: Rights | null) {
-    this.#rights = rights;
+  /** Null permissions allow everything. */
+  constructor(permissions: Permissions | null) {
+    this.#permissions = permissions;
   }
 
   may(operation: OperationName, subject: string): boolean {
-    if (this.#rights === null) return true;
+    if (this.#permissions === null) return true;
     const topics = /^([\w.-]+)-(?:key|value)$/.exec(subject)?.slice(1) ?? [];
-    const allowed = this.#rights.operationsUnderNames(ResourceType.TOPIC, [SUBJECT_ACL_PREFIX + subject, ...topics]);
+    const allowed = this.#permissions.operationsUnderNames(ResourceType.TOPIC, [
+      SUBJECT_ACL_PREFIX + subject,
+      ...topics,
+    ]);
     return includesOperation(allowed, OPERATIONS[operation]);
   }
 
@@ -37,10 +40,10 @@ export class Permissions {
 
   /** Global settings and imports affect every subject. */
   requireAdministrator(): void {
-    if (this.#rights?.has(ALTER_CLUSTER_CONFIGS) === false) this.deny("AlterConfigs on the cluster");
+    if (this.#permissions?.has(ALTER_CLUSTER_CONFIGS) === false) this.deny("AlterConfigs on the cluster");
   }
 
   deny(needed: string): never {
-    throw new RegistryError(RegistryCode.FORBIDDEN, `User ${this.#rights?.principal.name} is denied ${needed}`);
+    throw new RegistryError(RegistryCode.FORBIDDEN, `User ${this.#permissions?.principal.name} is denied ${needed}`);
   }
 }

@@ -30,7 +30,7 @@ import { FetchSessionCache } from "./fetch_session.ts";
 import type { KafkaConnection } from "./kafka_connection.ts";
 import { KafkaServer } from "./kafka_server.ts";
 import type { BoundListener } from "./kafka_server.ts";
-import type { ListenerGate } from "./listener_gate.ts";
+import type { ListenerAuth } from "./listener_auth.ts";
 import type * as ClientQuotasFile from "./quotas/client_quotas.ts";
 import type { ClientQuotas } from "./quotas/client_quotas.ts";
 import type { RegistryService } from "./registry_service.ts";
@@ -44,7 +44,7 @@ import { FirstBatches } from "./first_batches.ts";
 import { ProduceQueues } from "./produce_queues.ts";
 import { peersOf, standingOf } from "./peer_connections.ts";
 import { firstTargetOf } from "../../core/wire/produce_request.ts";
-import type { LaneKey } from "../net/request_memory.ts";
+import type { PoolKey } from "../net/request_memory.ts";
 import type { ServerMemory } from "../net/server.ts";
 import { warnOfLargeBudget } from "../../io/memory_budget.ts";
 
@@ -215,8 +215,8 @@ export class Broker implements Services {
   }
 
   /** By listener: those that authenticate or encrypt. */
-  get gates(): ReadonlyMap<string, ListenerGate> {
-    return this.#server.gates;
+  get listenerAuth(): ReadonlyMap<string, ListenerAuth> {
+    return this.#server.listenerAuth;
   }
 
   get connectionCount(): number {
@@ -237,7 +237,7 @@ export class Broker implements Services {
     return this.#server;
   }
 
-  laneOf(head: Uint8Array): LaneKey {
+  poolOf(head: Uint8Array): PoolKey {
     const target = firstTargetOf(head);
     if (target === null) return null;
     const { index, name, topicId } = target;

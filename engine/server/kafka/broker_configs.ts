@@ -60,7 +60,7 @@ export function configRequest(call: NodeCall, frame: Frame, bodyAt: number): Con
     const own = resources.filter(isValidatedLocally);
     // Authorization comes first, because a validation error may reveal other values.
     const refused =
-      own.length === 0 || access === null || access.rightsOf(call).allow(ALTER_CLUSTER_CONFIGS)
+      own.length === 0 || access === null || access.permissionsOf(call).allow(ALTER_CLUSTER_CONFIGS)
         ? validate(own).filter(({ errorCode }) => errorCode !== ErrorCode.NONE)
         : own.map((resource) => ({ ...resource, ...CLUSTER_DENIED }));
     const gone = new Set(refused.map(resourceKey));
@@ -92,7 +92,7 @@ export function configRequest(call: NodeCall, frame: Frame, bodyAt: number): Con
 
 /** The listener knows the certificate in use, which its file may no longer hold. */
 function tryOnListener({ services }: NodeCall, settings: TlsSettings, change?: PeerChange): string | null {
-  const tls = change && services.gates?.get(change.listener)?.tls;
+  const tls = change && services.listenerAuth?.get(change.listener)?.tls;
   return tls == null ? tryTls(settings, change) : tls.identity.faultOfChange(settings, change!.demands);
 }
 

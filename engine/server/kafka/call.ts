@@ -25,7 +25,7 @@ import type { Fields, InputOf, InputOfFields, Message, ValueOfFields } from "../
 import { WireError } from "../../core/wire/wire_error.ts";
 import type { Writer } from "../../core/wire/writer.ts";
 import type { Exchange, Expiry } from "../net/exchange.ts";
-import type { Authorizer, Rights } from "../security/authorizer.ts";
+import type { Authorizer, Permissions } from "../security/authorizer.ts";
 import type { DatabaseService } from "./database_service.ts";
 import type { DeletedTopics } from "./deleted_topics.ts";
 import type { FetchSessionCache } from "./fetch_session.ts";
@@ -36,7 +36,7 @@ import type { ReplicationThrottle } from "./replication_throttle.ts";
 import type { ColdCopies } from "./cold_copies.ts";
 import type { FirstBatches } from "./first_batches.ts";
 import type { ProduceQueues } from "./produce_queues.ts";
-import type { LaneKey } from "../net/request_memory.ts";
+import type { PoolKey } from "../net/request_memory.ts";
 import type { ServerMemory } from "../net/server.ts";
 import { decodeInSteps, encodeInSteps, hasMoreElements } from "../../core/wire/step_codec.ts";
 import { DECODED_AT_ONCE_BYTES_MAX, ENCODED_AT_ONCE_ELEMENTS_MAX } from "../net/broker_limits.ts";
@@ -63,9 +63,9 @@ export interface NodeServices {
   /** Absent on a controller, which creates no topics on demand. */
   readonly deletedTopics?: Pick<DeletedTopics, "add">;
   /** By listener. Absent on a controller. */
-  readonly gates?: ReadonlyMap<string, { readonly tls: ListenerTls | null }>;
+  readonly listenerAuth?: ReadonlyMap<string, { readonly tls: ListenerTls | null }>;
   /** By the start of a request. Absent on a controller, which has one lane. */
-  laneOf?(head: Uint8Array): LaneKey;
+  poolOf?(head: Uint8Array): PoolKey;
 }
 
 /** What a broker's handlers work with, the same for all its connections. */
@@ -100,7 +100,7 @@ export type NodeCall = Call<NodeServices>;
 export interface RequestMeter {
   /** For how many requests the time of this one stands; 0: it is not timed. */
   weightOf(call: NodeCall): number;
-  answered(call: NodeCall): void;
+  responded(call: NodeCall): void;
   readCold(): void;
 }
 
@@ -132,7 +132,7 @@ export interface MutationQuota {
 /** Stands before the handlers where not everybody may do everything (access/table.ts). */
 export interface Access {
   readonly authorizer: Authorizer;
-  rightsOf(call: Pick<NodeCall, "caller">): Rights;
+  permissionsOf(call: Pick<NodeCall, "caller">): Permissions;
   /** Gives the handler what is allowed of the request, and answers the rest. */
   serve<Request, Answer, Asked extends NodeCall>(
     request: Request,
@@ -180,7 +180,7 @@ export interface Caller {
   /** Ends the connection without an answer. */
   abort(reason: string): void;
   /** Of its principal, once somebody asked; null without an authorizer. */
-  rights: Rights | null;
+  permissions: Permissions | null;
   /** Calls `action` once, when the connection has closed. It replaces an earlier action of the same owner. */
   onceClosed(owner: string, action: () => void): void;
 }
@@ -293,7 +293,7 @@ export class Call<S extends NodeServices = Services> implements Exchange {
     assert(this.#reply !== null, "a call without a reply", this.api.name);
     const { quotas, requestMeter } = this.services;
     if (quotas !== null) this.throttle(quotas.charge(this));
-    if (requestMeter !== null) requestMeter.answered(this);
+    if (requestMeter !== null) requestMeter.responded(this);
     writer.beginFrame();
     writer.int32(this.correlationId);
     if (responseHeaderVersion(this.api, this.version) > 0) writer.uvarint(0);

@@ -58,8 +58,8 @@ export class ControllerListener {
   }
 
   /** The security settings of each listener that uses SASL or TLS. */
-  get gates(): KafkaServer["gates"] {
-    return this.#server.gates;
+  get listenerAuth(): KafkaServer["listenerAuth"] {
+    return this.#server.listenerAuth;
   }
 
   problems(): Iterable<Problem> {

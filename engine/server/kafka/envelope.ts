@@ -66,7 +66,7 @@ function callerFor(
     principal,
     login: null,
     produceHold: null,
-    rights: null,
+    permissions: null,
     onceClosed: () => {},
     answered: responded,
     abort: () => responded(null),

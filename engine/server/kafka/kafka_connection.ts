@@ -5,11 +5,11 @@ import type { Frame } from "../../core/wire/frame_splitter.ts";
 import type { Socket } from "../../io/net.ts";
 import { Connection } from "../net/connection.ts";
 import type { ConnectionHost } from "../net/connection.ts";
-import type { Rights } from "../security/authorizer.ts";
+import type { Permissions } from "../security/authorizer.ts";
 import type { Caller, Endpoint, Login, NodeCall, NodeServices } from "./call.ts";
-import type { LaneKey } from "../net/request_memory.ts";
+import type { PoolKey } from "../net/request_memory.ts";
 
-/** Where the frames of a connection go: the Router, or a Guard in front of it. */
+/** Where the frames of a connection go: the Router, or an Authenticator in front of it. */
 export interface Dispatcher {
   readonly services: NodeServices;
   /** Whether later requests may be dispatched while one of this key has no response yet. */
@@ -28,7 +28,7 @@ export class KafkaConnection extends Connection<NodeCall> implements Caller {
   login: Login | null = null;
   produceHold: Promise<void> | null = null;
   fetchHold: Promise<void> | undefined = undefined;
-  rights: Rights | null = null;
+  permissions: Permissions | null = null;
   #closeActions: Map<string, () => void> | null = null;
   readonly #dispatcher: Dispatcher;
   /** The client id of the last request. */
@@ -44,8 +44,8 @@ export class KafkaConnection extends Connection<NodeCall> implements Caller {
     (this.#closeActions ??= new Map()).set(owner, action);
   }
 
-  override laneOf(head: Uint8Array): LaneKey {
-    return this.#dispatcher.services.laneOf?.(head) ?? null;
+  override poolOf(head: Uint8Array): PoolKey {
+    return this.#dispatcher.services.poolOf?.(head) ?? null;
   }
 
   protected override isPipelined({ bytes, end, start }: Frame): boolean {

@@ -10,8 +10,8 @@ import type { ServerOptions } from "../net/server.ts";
 import type { Endpoint } from "./call.ts";
 import { KafkaConnection } from "./kafka_connection.ts";
 import type { Dispatcher } from "./kafka_connection.ts";
-import type * as ListenerGates from "./listener_gate.ts";
-import type { ListenerGate } from "./listener_gate.ts";
+import type * as ListenerAuthModule from "./listener_auth.ts";
+import type { ListenerAuth } from "./listener_auth.ts";
 
 export interface KafkaServerOptions extends Omit<
   ServerOptions<KafkaConnection>,
@@ -44,57 +44,57 @@ export interface BoundListener {
  */
 export class KafkaServer extends Server<KafkaConnection> {
   /** The security settings of each listener that uses SASL or TLS. */
-  readonly gates: ReadonlyMap<string, ListenerGate>;
+  readonly listenerAuth: ReadonlyMap<string, ListenerAuth>;
   readonly #settings: ListenerSettings;
 
   constructor(options: KafkaServerOptions) {
-    const gates = gatesOf(options);
+    const listenerAuth = authByListenerOf(options);
     super({
       ...options,
       listeners: options.opened.map(({ name }) => name),
-      authenticates: (listener) => gates.get(listener)?.asks === true,
-      connect: (host, socket, listener) => connect(options, gates.get(listener), { host, socket, listener }),
+      authenticates: (listener) => listenerAuth.get(listener)?.asks === true,
+      connect: (host, socket, listener) => connect(options, listenerAuth.get(listener), { host, socket, listener }),
       onSweep(nowMs) {
-        for (const gate of gates.values()) gate.sweep();
+        for (const auth of listenerAuth.values()) auth.sweep();
         options.onSweep?.(nowMs);
       },
     });
-    this.gates = gates;
+    this.listenerAuth = listenerAuth;
     this.#settings = options.settings;
   }
 
   /** Throws NetError. */
   open(wanted: ListenerConfig, tuning: Pick<ListenOptions, "backlog" | "buffers" | "networkThreads">): BoundListener {
     const { host, name } = wanted;
-    const gate = this.gates.get(name);
+    const auth = this.listenerAuth.get(name);
     const { isDualStack, port } = this.listen(name, {
       ...tuning,
       host,
       port: wanted.port,
       withIpv6: mayServeIpv6(wanted, this.#settings),
-      ...(gate?.tls != null && { tls: gate.tls }),
+      ...(auth?.tls != null && { tls: auth.tls }),
     });
     if (host === "0.0.0.0" && isDualStack === true) {
       this.logger.info("0.0.0.0 serves IPv6 too, as in Kafka", { listener: name });
     }
-    return { port, address: formatHostAndPort(host, port), requiresAuthentication: gate?.asks === true };
+    return { port, address: formatHostAndPort(host, port), requiresAuthentication: auth?.asks === true };
   }
 
   override *problems(): Generator<Problem, void, undefined> {
     yield* super.problems();
-    for (const { tls } of this.gates.values()) yield* tls?.problems() ?? [];
+    for (const { tls } of this.listenerAuth.values()) yield* tls?.problems() ?? [];
   }
 }
 
 /** Loads TLS and SASL lazily, because most nodes have no secured listener. */
-function gatesOf({ clock, logger, opened, settings, store }: KafkaServerOptions): Map<string, ListenerGate> {
+function authByListenerOf({ clock, logger, opened, settings, store }: KafkaServerOptions): Map<string, ListenerAuth> {
   const options = { clock, logger, image: () => store.image, configNow: () => store.config };
   return new Map(
     opened
       .filter(({ name }) => settings.security.has(name))
       .map(({ name }) => {
-        const { ListenerGate: Gate } = require("./listener_gate.ts") as typeof ListenerGates;
-        return [name, new Gate(name, settings.security.get(name)!, options)];
+        const { ListenerAuth: Auth } = require("./listener_auth.ts") as typeof ListenerAuthModule;
+        return [name, new Auth(name, settings.security.get(name)!, options)];
       }),
   );
 }
@@ -105,19 +105,19 @@ interface Arrival {
   readonly listener: string;
 }
 
-function connect(options: KafkaServerOptions, gate: ListenerGate | undefined, arrival: Arrival) {
+function connect(options: KafkaServerOptions, auth: ListenerAuth | undefined, arrival: Arrival) {
   const { host, socket } = arrival;
-  const guard = gate?.guard(options.router, socket) ?? null;
-  const endpoint = endpointOf(options, gate, arrival);
-  const connection = new KafkaConnection(host, socket, endpoint, guard ?? options.router);
-  guard?.watch(connection, () => host.authenticated(connection, options.standingOf ?? (() => "client")));
+  const authenticator = auth?.authenticator(options.router, socket) ?? null;
+  const endpoint = endpointOf(options, auth, arrival);
+  const connection = new KafkaConnection(host, socket, endpoint, authenticator ?? options.router);
+  authenticator?.watch(connection, () => host.authenticated(connection, options.standingOf ?? (() => "client")));
   return connection;
 }
 
 /** Returns the endpoint to advertise: the configured one, or else the one that this client connected to. */
 function endpointOf(
   { opened, settings }: KafkaServerOptions,
-  gate: ListenerGate | undefined,
+  auth: ListenerAuth | undefined,
   { listener: listenerName, socket }: Arrival,
 ): Endpoint {
   const advertised = settings.advertised.get(listenerName);
@@ -125,7 +125,7 @@ function endpointOf(
     const port = advertised.port === 0 ? socket.localPort : advertised.port;
     return { host: advertised.host, port, listenerName };
   }
-  const tls = gate?.tls ?? null;
+  const tls = auth?.tls ?? null;
   if (tls === null) return { host: socket.localAddress, port: socket.localPort, listenerName };
   const named = opened.find(({ name }) => name === listenerName)!.host;
   let host: string | undefined;

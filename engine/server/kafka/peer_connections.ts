@@ -41,7 +41,7 @@ export function claimsToBePeer(start: Uint8Array): boolean | null {
  * have its own.
  */
 export function standingOf(caller: Caller, access: Access | null, config: ConfigTexts): Standing {
-  if (access !== null) return access.rightsOf({ caller }).has(ACT_IN_CLUSTER) ? "peer" : "client";
+  if (access !== null) return access.permissionsOf({ caller }).has(ACT_IN_CLUSTER) ? "peer" : "client";
   const [user, { name, type }] = [ownUser(config, caller.endpoint.listenerName), caller.principal];
   return user === undefined || (type === USER && name === user) ? "peer" : "unknown";
 }

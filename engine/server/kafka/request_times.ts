@@ -52,7 +52,7 @@ export class RequestTimes implements RequestMeter {
     return requests.begun % ONE_OF === ONE_OF >> 1 ? ONE_OF : 0;
   }
 
-  answered(call: NodeCall): void {
+  responded(call: NodeCall): void {
     const { api } = call;
     this.#count((this.#byKey[api.key] ??= new Requests(api.name)), call);
     if (api.key === FETCH) this.#count(call.isOfConsumer ? this.#ofConsumers : this.#ofFollowers, call);

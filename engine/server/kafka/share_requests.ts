@@ -23,7 +23,7 @@ export function hasShareGroups({ services }: Call): boolean {
 /** Asked for each topic at each request: a session may be older than a rule. */
 export function mayRead(call: Call, topic: string): boolean {
   const { access } = call.services;
-  return access === null || access.rightsOf(call).allow(READ_TOPIC, topic);
+  return access === null || access.permissionsOf(call).allow(READ_TOPIC, topic);
 }
 
 export function isMemberId(memberId: string | null): memberId is string {

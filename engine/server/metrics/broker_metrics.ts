@@ -39,41 +39,41 @@ export class BrokerMetrics {
     });
   }
 
-  async addTo(page: Exposition, turn: Turn): Promise<void> {
+  async addTo(exposition: Exposition, turn: Turn): Promise<void> {
     const broker = this.#broker;
     const { store } = broker;
-    this.#addCluster(page);
+    this.#addCluster(exposition);
     await turn.next(); // listing problems scans every log without yielding
-    this.#addState(page);
-    addStateMemory(page, store.environment.stateMemory);
-    addQueues(page, broker.connections());
-    addUpkeep(page, store.directoryFigures());
-    const one = () => new Allowance(page.withNames ? this.#ofAKindMax : 0);
+    this.#addState(exposition);
+    addStateMemory(exposition, store.environment.stateMemory);
+    addQueues(exposition, broker.connections());
+    addUpkeep(exposition, store.directoryFigures());
+    const one = () => new Allowance(exposition.withNames ? this.#ofAKindMax : 0);
     const allowed = { topics: one(), partitions: one(), groups: one(), subscriptions: one(), offsets: one() };
     const tiered = one();
-    if (store.tier !== null) await addTier(page, store.tier, tiered, turn);
+    if (store.tier !== null) await addTier(exposition, store.tier, tiered, turn);
     const ends = new PartitionEnds(store);
-    const queues = await new TopicMetrics(page, store, allowed, ends).addAll(turn);
+    const queues = await new TopicMetrics(exposition, store, allowed, ends).addAll(turn);
     // The coordinator takes memory, so a scrape must not create it before groups are in use.
-    if (page.withNames && store.image.topic(OFFSETS_TOPIC.name) !== undefined) {
-      await new GroupMetrics(page, allowed, ends).addAll(broker.groups, turn);
+    if (exposition.withNames && store.image.topic(OFFSETS_TOPIC.name) !== undefined) {
+      await new GroupMetrics(exposition, allowed, ends).addAll(broker.groups, turn);
     }
     if (store.image.topic(SHARE_STATE_TOPIC.name) !== undefined) {
-      addDeadLetters(page, broker.shares.partitions);
+      addDeadLetters(exposition, broker.shares.partitions);
     }
-    if (!page.withNames) return;
+    if (!exposition.withNames) return;
     const ofQueues = one();
-    if (queues.length > 0) await (this.#queues ??= new QueueMetrics(broker)).addTo(page, queues, ofQueues, turn);
-    const left = page.gauge("millrace_metrics_left_out", "Metrics omitted because there are too many");
+    if (queues.length > 0) await (this.#queues ??= new QueueMetrics(broker)).addTo(exposition, queues, ofQueues, turn);
+    const left = exposition.gauge("millrace_metrics_left_out", "Metrics omitted because there are too many");
     for (const [kind, { leftOut }] of Object.entries(allowed)) left.add(leftOut, { kind });
     if (store.tier !== null) left.add(tiered.leftOut, { kind: "tiered_topics" });
     if (queues.length > 0) left.add(ofQueues.leftOut, { kind: "queue_partitions" });
   }
 
-  #addCluster(page: Exposition): void {
+  #addCluster(exposition: Exposition): void {
     const serving = unfencedBrokers(this.#broker.store.image);
-    page.gauge("kafka_brokers", "Brokers in service").add(serving.length);
-    const info = page.gauge("kafka_broker_info", "A broker in service");
+    exposition.gauge("kafka_brokers", "Brokers in service").add(serving.length);
+    const info = exposition.gauge("kafka_broker_info", "A broker in service");
     for (const {
       endpoints: [first],
       id,
@@ -81,29 +81,29 @@ export class BrokerMetrics {
       if (first !== undefined) info.add(1, { id, address: formatHostAndPort(first.host, first.port) });
     }
     const isr = "kafka_server_replicamanager_isr";
-    page.counter(`${isr}shrinks_total`, "Number of ISR shrinks").add(this.#isrShrinks);
-    page.counter(`${isr}expands_total`, "Number of ISR expansions").add(this.#isrExpands);
+    exposition.counter(`${isr}shrinks_total`, "Number of ISR shrinks").add(this.#isrShrinks);
+    exposition.counter(`${isr}expands_total`, "Number of ISR expansions").add(this.#isrExpands);
   }
 
-  #addState(page: Exposition): void {
+  #addState(exposition: Exposition): void {
     const { connectionCount, heldBytes, requestMeter, store, waitingCount } = this.#broker;
-    page.gauge("millrace_connections", "Client connections").add(connectionCount);
-    page.gauge("millrace_connections_waiting", "Connections that wait at a limit").add(waitingCount);
-    page.gauge("millrace_request_bytes", "Bytes of requests in flight").add(heldBytes);
+    exposition.gauge("millrace_connections", "Client connections").add(connectionCount);
+    exposition.gauge("millrace_connections_waiting", "Connections that wait at a limit").add(waitingCount);
+    exposition.gauge("millrace_request_bytes", "Bytes of requests in flight").add(heldBytes);
     const { memory, writes } = this.#broker;
-    page.gauge("millrace_memory_budget_bytes", "The memory budget").add(memory.budget.totalBytes);
-    page.gauge("millrace_response_bytes", "Memory of unsent responses").add(memory.responseBytes);
-    page
+    exposition.gauge("millrace_memory_budget_bytes", "The memory budget").add(memory.budget.totalBytes);
+    exposition.gauge("millrace_response_bytes", "Memory of unsent responses").add(memory.responseBytes);
+    exposition
       .gauge("millrace_unwritten_bytes", "Bytes of produced records that wait for a write or an fsync")
       .add(writes.all.reduce((sum, queue) => sum + queue.unwrittenBytes, 0));
-    page
+    exposition
       .gauge("millrace_requests_held", "Requests that wait for memory or for a disk")
       .add(writes.all.reduce((sum, queue) => sum + queue.waitingCount, memory.requestMemory.waitingCount));
-    page
+    exposition
       .counter("millrace_cold_reads_total", "Fetch reads that missed the page cache")
       .add(requestMeter?.coldReads ?? 0);
     const byKind = Map.groupBy(store.problems.list(Infinity).problems, ({ kind }): string => kind);
-    const problems = page.gauge("millrace_problems", "Problems that GET /health reports, by kind");
+    const problems = exposition.gauge("millrace_problems", "Problems that GET /health reports, by kind");
     for (const [kind, level] of Object.entries(PROBLEM_LEVELS)) {
       problems.add(byKind.get(kind)?.length ?? 0, { kind, level });
     }

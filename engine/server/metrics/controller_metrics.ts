@@ -30,7 +30,7 @@ export class ControllerMetrics {
     });
   }
 
-  async addTo(page: Exposition, turn: Turn): Promise<void> {
+  async addTo(exposition: Exposition, turn: Turn): Promise<void> {
     const { epoch, image, leaderId } = this.#source;
     let [offline, imbalanced] = [0, 0];
     for (const { partitions } of image.topics()) {
@@ -42,7 +42,7 @@ export class ControllerMetrics {
     }
     const fenced = [...image.brokers.values()].filter((broker) => broker.fenced).length;
     const add = (name: string, help: string, value: number) =>
-      page.gauge(`kafka_controller_kafkacontroller_${name}`, help).add(value);
+      exposition.gauge(`kafka_controller_kafkacontroller_${name}`, help).add(value);
     add("activecontrollercount", "1 on the active controller", Number(leaderId === this.#nodeId));
     add("activebrokercount", "Brokers in service", image.brokers.size - fenced);
     add("fencedbrokercount", "Registered brokers that are fenced", fenced);
@@ -52,8 +52,8 @@ export class ControllerMetrics {
     add("globalpartitioncount", "Partitions of the cluster", image.partitionCount);
     add("lastappliedrecordoffset", "Last metadata offset applied on this node", image.position.offset);
     const unclean = "kafka_controller_controllerstats_uncleanleaderelections_total";
-    page.counter(unclean, "Unclean leader elections by this controller").add(this.#uncleanElections);
-    page.gauge("kafka_server_raftmetrics_current_leader", "The active controller; -1: none").add(leaderId);
-    page.gauge("kafka_server_raftmetrics_current_epoch", "Epoch of the quorum's leader").add(epoch);
+    exposition.counter(unclean, "Unclean leader elections by this controller").add(this.#uncleanElections);
+    exposition.gauge("kafka_server_raftmetrics_current_leader", "The active controller; -1: none").add(leaderId);
+    exposition.gauge("kafka_server_raftmetrics_current_epoch", "Epoch of the quorum's leader").add(epoch);
   }
 }

@@ -32,8 +32,8 @@ interface Subscription {
   lagSum: number;
 }
 
-function familiesOf(page: Exposition) {
-  const gauge = (name: string, help: string) => page.gauge(`kafka_consumergroup_${name}`, help);
+function familiesOf(exposition: Exposition) {
+  const gauge = (name: string, help: string) => exposition.gauge(`kafka_consumergroup_${name}`, help);
   return {
     members: gauge("members", "Number of members"),
     offset: gauge("current_offset", "Committed offset"),
@@ -50,8 +50,8 @@ export class GroupMetrics {
   readonly #ends: PartitionEnds;
   readonly #subscriptions: Subscription[] = [];
 
-  constructor(page: Exposition, allowed: GroupAllowances, ends: PartitionEnds) {
-    this.#of = familiesOf(page);
+  constructor(exposition: Exposition, allowed: GroupAllowances, ends: PartitionEnds) {
+    this.#of = familiesOf(exposition);
     this.#allowed = allowed;
     this.#ends = ends;
   }
@@ -106,10 +106,13 @@ export class GroupMetrics {
   }
 }
 
-export function addDeadLetters(page: Exposition, { deadLetterCounts, pendingDeadLetters }: SharePartitions): void {
+export function addDeadLetters(
+  exposition: Exposition,
+  { deadLetterCounts, pendingDeadLetters }: SharePartitions,
+): void {
   const { dropped, retries, written } = deadLetterCounts;
-  page.gauge("millrace_dead_letter_pending", "Records that wait for their dead letter").add(pendingDeadLetters);
-  const counter = (name: string, help: string) => page.counter(`millrace_dead_letter_${name}_total`, help);
+  exposition.gauge("millrace_dead_letter_pending", "Records that wait for their dead letter").add(pendingDeadLetters);
+  const counter = (name: string, help: string) => exposition.counter(`millrace_dead_letter_${name}_total`, help);
   counter("records", "Records that share groups have written to dead-letter queues").add(written);
   counter("drops", "Records that were archived although their dead letter could not be written").add(dropped);
   counter("retries", "Failed writes to dead-letter queues that are repeated").add(retries);

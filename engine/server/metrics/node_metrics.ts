@@ -1,5 +1,5 @@
 import type { Broker } from "../kafka/broker.ts";
-import type { ListenerGate } from "../kafka/listener_gate.ts";
+import type { ListenerAuth } from "../kafka/listener_auth.ts";
 import { BrokerMetrics } from "./broker_metrics.ts";
 import { ControllerMetrics } from "./controller_metrics.ts";
 import type { ControllerSource } from "./controller_metrics.ts";
@@ -27,7 +27,7 @@ export interface MeasuredNode {
   /** Null if the node does not have this role. */
   readonly broker: Broker | null;
   readonly controller: ControllerSource | null;
-  readonly gates: readonly ListenerGate[];
+  readonly listenerAuth: readonly ListenerAuth[];
   /** Absent or null: the node is no broker of a cluster. */
   readonly member?: { readonly sickBrokers: readonly SickBroker[] } | null | undefined;
 }
@@ -35,13 +35,13 @@ export interface MeasuredNode {
 /** Builds the `GET /metrics` response. It is created at the first scrape and lives as long as the process. */
 export class NodeMetrics {
   /** Adds the metrics of another service in this process. */
-  addMore: (page: Exposition) => void = () => {};
+  addMore: (exposition: Exposition) => void = () => {};
   readonly #node: MeasuredNode;
   readonly #process: ProcessMetrics;
   readonly #broker: BrokerMetrics | null;
   readonly #controller: ControllerMetrics | null;
   /** The scrapes under way, by whether they have names. */
-  readonly #pages = new Map<boolean, Promise<readonly Uint8Array[]>>();
+  readonly #scrapes = new Map<boolean, Promise<readonly Uint8Array[]>>();
 
   constructor(node: MeasuredNode) {
     this.#node = node;
@@ -54,23 +54,23 @@ export class NodeMetrics {
   static ofBroker(
     broker: Broker,
     quorum: ControllerSource | null,
-    ofQuorum?: Broker["gates"],
+    ofQuorum?: Broker["listenerAuth"],
     member?: MeasuredNode["member"],
   ): NodeMetrics {
     const { clock, store } = broker;
     const { directories, nodeId } = store;
     const requests = broker.measureRequests();
     const controller = store.peers === null ? ownController(store) : quorum;
-    const gates = [...new Map([...broker.gates, ...(ofQuorum ?? [])]).values()];
-    return new NodeMetrics({ clock, nodeId, directories, requests, broker, controller, gates, member });
+    const listenerAuth = [...new Map([...broker.listenerAuth, ...(ofQuorum ?? [])]).values()];
+    return new NodeMetrics({ clock, nodeId, directories, requests, broker, controller, listenerAuth, member });
   }
 
   /** Concurrent scrapes share one result, so a flood causes no extra work. */
-  page(withNames = true): Promise<readonly Uint8Array[]> {
+  text(withNames = true): Promise<readonly Uint8Array[]> {
     const collect = async (): Promise<readonly Uint8Array[]> => (await this.#fill(new Exposition(withNames))).pieces();
-    const page = this.#pages.get(withNames) ?? collect().finally(() => this.#pages.delete(withNames));
-    this.#pages.set(withNames, page);
-    return page;
+    const text = this.#scrapes.get(withNames) ?? collect().finally(() => this.#scrapes.delete(withNames));
+    this.#scrapes.set(withNames, text);
+    return text;
   }
 
   /** For the supervisor of a machine's brokers, which serves all their metrics together. */
@@ -78,32 +78,35 @@ export class NodeMetrics {
     return (await this.#fill(new Exposition(withNames, { broker_id: this.#node.nodeId }))).scrape();
   }
 
-  async #fill(page: Exposition): Promise<Exposition> {
+  async #fill(exposition: Exposition): Promise<Exposition> {
     const { clock, directories, requests } = this.#node;
     const turn = new Turn(clock, TURN_MS);
-    this.#process.addTo(page);
-    addRequests(page, requests, clock.monotonicMs());
-    addDisks(page, directories, clock.monotonicMs());
-    addCertificates(page, this.#node.gates);
-    if (this.#node.broker !== null) addSickBrokers(page, this.#node.nodeId, this.#node.member?.sickBrokers ?? []);
-    this.addMore(page);
-    await this.#controller?.addTo(page, turn);
-    await this.#broker?.addTo(page, turn);
-    return page;
+    this.#process.addTo(exposition);
+    addRequests(exposition, requests, clock.monotonicMs());
+    addDisks(exposition, directories, clock.monotonicMs());
+    addCertificates(exposition, this.#node.listenerAuth);
+    if (this.#node.broker !== null) addSickBrokers(exposition, this.#node.nodeId, this.#node.member?.sickBrokers ?? []);
+    this.addMore(exposition);
+    await this.#controller?.addTo(exposition, turn);
+    await this.#broker?.addTo(exposition, turn);
+    return exposition;
   }
 }
 
-function addCertificates(page: Exposition, gates: readonly ListenerGate[]): void {
+function addCertificates(exposition: Exposition, listenerAuth: readonly ListenerAuth[]): void {
   const help = "When the certificate of a TLS listener expires, in seconds since 1970";
-  const gauge = page.gauge("millrace_certificate_expiry_timestamp_seconds", help);
-  for (const { listener, tls } of gates) {
+  const gauge = exposition.gauge("millrace_certificate_expiry_timestamp_seconds", help);
+  for (const { listener, tls } of listenerAuth) {
     const expiry = tls?.identity.expiry ?? null;
     if (expiry !== null) gauge.add(expiry.expiresAtMs / 1000, { listener, subject: expiry.subject });
   }
 }
 
-function addSickBrokers(page: Exposition, nodeId: number, sickBrokers: readonly SickBroker[]): void {
-  const gauge = page.gauge("millrace_sick_broker", "1 for each broker that this node or the controller finds sick");
+function addSickBrokers(exposition: Exposition, nodeId: number, sickBrokers: readonly SickBroker[]): void {
+  const gauge = exposition.gauge(
+    "millrace_sick_broker",
+    "1 for each broker that this node or the controller finds sick",
+  );
   // Without a series, a healthy cluster would look like one whose metric is not scraped.
   if (sickBrokers.length === 0) gauge.add(0, { broker: String(nodeId), symptom: "none" });
   for (const { brokerId, symptom } of sickBrokers)

@@ -20,22 +20,22 @@ export class ProcessMetrics {
     this.#watchLoop();
   }
 
-  addTo(page: Exposition): void {
+  addTo(exposition: Exposition): void {
     const { system, user } = process.cpuUsage();
     const build = { version: this.#version, bun: process.versions.bun };
-    page.gauge("millrace_build_info", "Millrace and Bun versions").add(1, build);
-    page.counter("process_cpu_seconds_total", "Processor time").add((user + system) / 1e6);
-    page.gauge("process_resident_memory_bytes", "Memory in use").add(process.memoryUsage.rss());
-    page.gauge("process_start_time_seconds", "Start, since 1970").add(performance.timeOrigin / 1000);
-    page.gauge("process_open_fds", "Open files and sockets").add(openDescriptors());
-    page.gauge("process_max_fds", "Limit on open files and sockets").add(this.#descriptorsMax);
-    page
+    exposition.gauge("millrace_build_info", "Millrace and Bun versions").add(1, build);
+    exposition.counter("process_cpu_seconds_total", "Processor time").add((user + system) / 1e6);
+    exposition.gauge("process_resident_memory_bytes", "Memory in use").add(process.memoryUsage.rss());
+    exposition.gauge("process_start_time_seconds", "Start, since 1970").add(performance.timeOrigin / 1000);
+    exposition.gauge("process_open_fds", "Open files and sockets").add(openDescriptors());
+    exposition.gauge("process_max_fds", "Limit on open files and sockets").add(this.#descriptorsMax);
+    exposition
       .family("millrace_event_loop_delay_seconds", "summary", "Event loop lag")
       .addSeconds(this.#loopDelays, this.#clock.monotonicMs());
     // Deno cannot measure one thread.
     const loop = (process as Partial<typeof process>).threadCpuUsage?.();
     if (loop === undefined) return;
-    page
+    exposition
       .counter("millrace_event_loop_cpu_seconds_total", "Processor time of the event loop's thread")
       .add((loop.user + loop.system) / 1e6);
   }

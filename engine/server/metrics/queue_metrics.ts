@@ -45,12 +45,12 @@ export class QueueMetrics {
     this.#broker = broker;
   }
 
-  async addTo(page: Exposition, queues: readonly string[], allowed: Allowance, turn: Turn): Promise<void> {
+  async addTo(exposition: Exposition, queues: readonly string[], allowed: Allowance, turn: Turn): Promise<void> {
     const counts = (await turn.map(queues, (queue) => this.#countsOf(queue))).flat().filter(() => allowed.take());
     this.#pass ??= new Turn(this.#broker.clock).each(counts, this.#renew).finally(() => (this.#pass = null));
     await within(this.#broker.clock, SCRAPE_WAIT_MS, this.#pass);
     for (const [state, help] of Object.entries(HELP)) {
-      const gauge = page.gauge(`millrace_queue_${state}_jobs`, help);
+      const gauge = exposition.gauge(`millrace_queue_${state}_jobs`, help);
       await turn.each(counts, ({ figures, labels }) => {
         const figure = figures[state as keyof Figures];
         if (figure !== undefined) gauge.add(figure, labels);

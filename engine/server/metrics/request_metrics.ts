@@ -5,12 +5,12 @@ import type { RequestTimes } from "../kafka/request_times.ts";
 /** Spelled as by the JMX exporter. In a summary, Prometheus would normalize "0.50" to "0.5". */
 const QUANTILES = ["0.50", "0.75", "0.95", "0.98", "0.99", "0.999"];
 
-export function addRequests(page: Exposition, meter: RequestTimes, nowMs: number): void {
+export function addRequests(exposition: Exposition, meter: RequestTimes, nowMs: number): void {
   const start = "kafka_network_requestmetrics";
-  const total = page.counter(`${start}_requests_total`, "Requests answered");
-  const quantiles = page.family(`${start}_totaltimems`, "untyped", "Request latency, in ms");
-  const count = page.family(`${start}_totaltimems_count`, "untyped", "Requests answered");
-  const sum = page.family(`${start}_totaltimems_sum`, "untyped", "Sum of request latencies, in ms");
+  const total = exposition.counter(`${start}_requests_total`, "Completed requests");
+  const quantiles = exposition.family(`${start}_totaltimems`, "untyped", "Request latency, in ms");
+  const count = exposition.family(`${start}_totaltimems_count`, "untyped", "Completed requests");
+  const sum = exposition.family(`${start}_totaltimems_sum`, "untyped", "Sum of request latencies, in ms");
   for (const { responded, name: request, times } of meter.kinds()) {
     total.add(responded, { request });
     count.add(responded, { request });
@@ -23,7 +23,7 @@ export function addRequests(page: Exposition, meter: RequestTimes, nowMs: number
 }
 
 /** Kafka has broker-wide queues. Here requests and responses queue per connection, so they are summed. */
-export function addQueues(page: Exposition, connections: Iterable<KafkaConnection>): void {
+export function addQueues(exposition: Exposition, connections: Iterable<KafkaConnection>): void {
   let [requests, responses] = [0, 0];
   const parked = new Map([
     ["Produce", 0],
@@ -41,9 +41,9 @@ export function addQueues(page: Exposition, connections: Iterable<KafkaConnectio
     }
   }
   const channel = "kafka_network_requestchannel";
-  page.gauge(`${channel}_requestqueuesize`, "Connections whose next request waits").add(requests);
-  page.gauge(`${channel}_responsequeuesize`, "Responses that are not sent yet").add(responses);
-  const purgatory = page.gauge(
+  exposition.gauge(`${channel}_requestqueuesize`, "Connections whose next request waits").add(requests);
+  exposition.gauge(`${channel}_responsequeuesize`, "Responses that are not sent yet").add(responses);
+  const purgatory = exposition.gauge(
     "kafka_server_delayedoperationpurgatory_purgatorysize",
     "Requests that wait for records, replicas or the disk",
   );

@@ -23,11 +23,11 @@ export interface TopicAllowances {
 }
 
 /** The metric names match kafka_exporter and the JMX exporter. */
-function familiesOf(page: Exposition) {
-  const partition = (name: string, help: string) => page.gauge(`kafka_topic_partition_${name}`, help);
-  const traffic = (name: string, help: string) => page.counter(`${TRAFFIC}_${name}_total`, help);
+function familiesOf(exposition: Exposition) {
+  const partition = (name: string, help: string) => exposition.gauge(`kafka_topic_partition_${name}`, help);
+  const traffic = (name: string, help: string) => exposition.counter(`${TRAFFIC}_${name}_total`, help);
   return {
-    partitions: page.gauge("kafka_topic_partitions", "Number of partitions"),
+    partitions: exposition.gauge("kafka_topic_partitions", "Number of partitions"),
     currentOffset: partition("current_offset", "High watermark of the partition"),
     oldestOffset: partition("oldest_offset", "Oldest offset of the partition"),
     inSyncReplicas: partition("in_sync_replica", "Number of replicas in sync"),
@@ -35,7 +35,7 @@ function familiesOf(page: Exposition) {
     isPreferred: partition("leader_is_preferred", "1 if the preferred replica leads"),
     replicas: partition("replicas", "Number of replicas"),
     underReplicated: partition("under_replicated_partition", "1 if the partition is under-replicated"),
-    sizeBytes: page.gauge("kafka_log_log_size", "Bytes of the partition on this broker"),
+    sizeBytes: exposition.gauge("kafka_log_log_size", "Bytes of the partition on this broker"),
     messagesIn: traffic("messagesin", "Records appended as the leader"),
     bytesIn: traffic("bytesin", "Bytes appended as the leader"),
     bytesOut: traffic("bytesout", "Bytes sent to consumers"),
@@ -53,7 +53,7 @@ function familiesOf(page: Exposition) {
  * partition, and the broker that reports partition 0 reports the topic.
  */
 export class TopicMetrics {
-  readonly #page: Exposition;
+  readonly #expose: Exposition;
   readonly #store: Store;
   readonly #allowed: TopicAllowances;
   readonly #ends: PartitionEnds;
@@ -62,12 +62,12 @@ export class TopicMetrics {
   readonly #firstBroker: number;
   readonly #counts = { held: 0, led: 0, underReplicated: 0, underMinIsr: 0, atMinIsr: 0, reassigning: 0 };
 
-  constructor(page: Exposition, store: Store, allowed: TopicAllowances, ends: PartitionEnds) {
+  constructor(exposition: Exposition, store: Store, allowed: TopicAllowances, ends: PartitionEnds) {
     this.#ends = ends;
-    this.#page = page;
+    this.#expose = exposition;
     this.#store = store;
     this.#allowed = allowed;
-    this.#of = familiesOf(page);
+    this.#of = familiesOf(exposition);
     const serving = unfencedBrokers(store.image);
     this.#firstBroker = Math.min(...serving.map(({ id }) => id));
   }
@@ -169,7 +169,7 @@ export class TopicMetrics {
     this.#of.replicationOut.add(total.replicationBytesOut);
     const { atMinIsr, held, led, reassigning, underMinIsr, underReplicated } = this.#counts;
     const add = (name: string, help: string, value: number) =>
-      this.#page.gauge(`kafka_server_replicamanager_${name}`, help).add(value);
+      this.#expose.gauge(`kafka_server_replicamanager_${name}`, help).add(value);
     add("partitioncount", "Partitions on this broker", held);
     add("leadercount", "Partitions that this broker leads", led);
     add("underreplicatedpartitions", "Under-replicated partitions that this broker leads", underReplicated);

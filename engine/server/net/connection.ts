@@ -28,7 +28,7 @@ import { FileHole, NO_ANSWER } from "./exchange.ts";
 import type { Exchange } from "./exchange.ts";
 import { ReadMeter } from "./read_meter.ts";
 import type { MeteredConnection } from "./read_meter.ts";
-import type { LaneKey, RequestMemory } from "./request_memory.ts";
+import type { PoolKey, RequestMemory } from "./request_memory.ts";
 import { SENDABLE_RANGES } from "../../storage/read/verify_range.ts";
 import { Sender } from "./sender.ts";
 
@@ -217,7 +217,7 @@ export abstract class Connection<Call extends Exchange = Exchange>
   }
 
   /** A protocol that writes to data directories overrides this. */
-  laneOf(_head: Uint8Array): LaneKey {
+  poolOf(_head: Uint8Array): PoolKey {
     return null;
   }
 

@@ -105,7 +105,7 @@ class HttpConnection implements SocketHandler {
   readonly #options: HttpOptions;
   readonly #sockets: OpenSockets;
   readonly #reader: HttpReader;
-  #state: "reading" | "answering" | "blocked" | "done" = "reading";
+  #state: "reading" | "responding" | "blocked" | "done" = "reading";
   /** The response under way ends the connection. */
   #isLast = false;
   #isAuthenticated = false;
@@ -169,7 +169,7 @@ class HttpConnection implements SocketHandler {
   }
 
   async #authenticate(head: HttpHead): Promise<void> {
-    this.#state = "answering";
+    this.#state = "responding";
     const refusal = await this.#options.authenticate!(this.#requestOf(head, NO_BODY)).catch(failureResponse);
     this.#isAuthenticated = refusal === null;
     if (refusal === null) return this.#read();
@@ -189,7 +189,7 @@ class HttpConnection implements SocketHandler {
   }
 
   #serve(head: HttpHead, body: Uint8Array): void {
-    this.#state = "answering";
+    this.#state = "responding";
     this.#isLast = this.#options.keepsAlive !== true || !head.isPersistent;
     const result = this.#options.respond(this.#requestOf(head, body));
     if (!(result instanceof Promise)) return this.#respond(head, result);
@@ -217,7 +217,7 @@ class HttpConnection implements SocketHandler {
 
   #send(): void {
     if (this.#state === "done") return;
-    this.#state = "answering";
+    this.#state = "responding";
     for (let budget = TURN_BYTES; this.#unsent.length > 0;) {
       if (budget === 0) return new SystemClock().atEndOfTick(() => this.#send());
       const piece = this.#unsent.pop()!;

@@ -1,5 +1,5 @@
 import type { FrameSplitter } from "../../core/wire/frame_splitter.ts";
-import type { Applicant, Grant, LaneKey, RequestMemory } from "./request_memory.ts";
+import type { Applicant, Grant, PoolKey, RequestMemory } from "./request_memory.ts";
 import type { Socket } from "../../io/net.ts";
 
 /** A waiting request with more bytes than this fills its receive buffers well enough to keep them. */
@@ -13,7 +13,7 @@ export interface MeteredConnection extends Applicant {
   /** Bytes of dispatched requests that have no response and are not appended to a log. */
   readonly dispatchedBytes: number;
   /** `head` is the start of a request. */
-  laneOf(head: Uint8Array): LaneKey;
+  poolOf(head: Uint8Array): PoolKey;
 }
 
 /** ReadMeter: how much one connection may read while its server is short of request memory. */
@@ -113,7 +113,7 @@ export class ReadMeter {
     const connection = this.#connection;
     const { head, missingBytes } = this.#splitter;
     this.#grantEnd = connection.receivedBytes + missingBytes;
-    this.#grant = this.#memory.apply(connection, connection.laneOf(head), missingBytes);
+    this.#grant = this.#memory.apply(connection, connection.poolOf(head), missingBytes);
     return this.#grant.state === "held" ? missingBytes : 0;
   }
 }

@@ -13,7 +13,7 @@ const OBSTRUCTION_MS_MAX = 5_000;
 const SLOW_START_BYTES_MAX = 2 * SOCKET_BYTES_MIN;
 
 /** The data directory that a request writes to; null for all other requests. */
-export type LaneKey = object | null;
+export type PoolKey = object | null;
 
 /** A connection that receives a request larger than its window. */
 export interface Applicant {
@@ -29,14 +29,14 @@ export interface Applicant {
 
 /** Permission to read the rest of one request. A lapsed grant has lost it, but still holds memory. */
 export interface Grant {
-  readonly lane: Lane;
+  readonly pool: Pool;
   state: "waiting" | "held" | "lapsed";
   readonly bytes: number;
   /** When a sweep first saw it held. */
   heldAtMs: number | null;
 }
 
-interface Lane {
+interface Pool {
   grantedBytes: number;
   /** In the order of arrival. */
   readonly waiting: Set<Applicant>;
@@ -47,8 +47,8 @@ interface Lane {
  *
  * Invariants:
  *  M1  a connection can always receive a request that fits its window, whatever others hold
- *  M2  a lane grants in the order of arrival, and an empty lane grants any size
- *  M3  no lane waits for another
+ *  M2  a pool grants in the order of arrival, and an empty pool grants any size
+ *  M3  no pool waits for another
  *
  * Owner: one Server. Errors: none.
  */
@@ -61,9 +61,9 @@ export class RequestMemory {
   /** Windows, grants, slow senders and unwritten records each get a quarter of the limit. */
   readonly #quarterBytes: number;
   readonly #onPressureChanged: () => void;
-  readonly #lanes = new Map<LaneKey, Lane>();
+  readonly #pools = new Map<PoolKey, Pool>();
   /** Requests whose first grant has lapsed are completed here, where they hold up no fast sender. */
-  readonly #slowLane: Lane = { grantedBytes: 0, waiting: new Set() };
+  readonly #slowPool: Pool = { grantedBytes: 0, waiting: new Set() };
   readonly #grants = new Map<Applicant, Grant>();
 
   constructor(limitBytes: number, onPressureChanged: () => void) {
@@ -82,8 +82,8 @@ export class RequestMemory {
 
   /** Connections that wait for a grant. */
   get waitingCount(): number {
-    let count = this.#slowLane.waiting.size;
-    for (const { waiting } of this.#lanes.values()) count += waiting.size;
+    let count = this.#slowPool.waiting.size;
+    for (const { waiting } of this.#pools.values()) count += waiting.size;
     return count;
   }
 
@@ -100,21 +100,21 @@ export class RequestMemory {
   }
 
   /** For an applicant without a grant, or with a lapsed one. The grant may be held at once. */
-  apply(applicant: Applicant, key: LaneKey, bytes: number): Grant {
-    if (!this.#lanes.has(key)) this.#lanes.set(key, { grantedBytes: 0, waiting: new Set() });
-    const lane = this.#grants.has(applicant) ? this.#slowLane : this.#lanes.get(key)!;
-    const grant: Grant = { lane, state: "waiting", bytes, heldAtMs: null };
+  apply(applicant: Applicant, key: PoolKey, bytes: number): Grant {
+    if (!this.#pools.has(key)) this.#pools.set(key, { grantedBytes: 0, waiting: new Set() });
+    const pool = this.#grants.has(applicant) ? this.#slowPool : this.#pools.get(key)!;
+    const grant: Grant = { pool, state: "waiting", bytes, heldAtMs: null };
     this.#grants.set(applicant, grant);
-    if (lane.waiting.size > 0 || !this.#tryToGrant(grant)) lane.waiting.add(applicant);
+    if (pool.waiting.size > 0 || !this.#tryToGrant(grant)) pool.waiting.add(applicant);
     return grant;
   }
 
   release(applicant: Applicant): void {
-    const { bytes, lane, state } = this.#grants.get(applicant)!;
+    const { bytes, pool, state } = this.#grants.get(applicant)!;
     this.#grants.delete(applicant);
-    lane.waiting.delete(applicant);
-    if (state === "held") lane.grantedBytes -= bytes;
-    this.#serve(lane);
+    pool.waiting.delete(applicant);
+    if (state === "held") pool.grantedBytes -= bytes;
+    this.#serve(pool);
   }
 
   /** Returns the applicants that the server has to disconnect, because others cannot go on otherwise. */
@@ -132,18 +132,18 @@ export class RequestMemory {
   }
 
   #tryToGrant(grant: Grant): boolean {
-    const { bytes, lane } = grant;
-    const limitBytes = this.#quarterBytes / (lane === this.#slowLane ? 1 : this.#lanes.size);
-    if (lane.grantedBytes > 0 && lane.grantedBytes + bytes > limitBytes) return false;
-    lane.grantedBytes += bytes;
+    const { bytes, pool } = grant;
+    const limitBytes = this.#quarterBytes / (pool === this.#slowPool ? 1 : this.#pools.size);
+    if (pool.grantedBytes > 0 && pool.grantedBytes + bytes > limitBytes) return false;
+    pool.grantedBytes += bytes;
     grant.state = "held";
     return true;
   }
 
-  #serve(lane: Lane): void {
-    for (const applicant of lane.waiting) {
+  #serve(pool: Pool): void {
+    for (const applicant of pool.waiting) {
       if (!this.#tryToGrant(this.#grants.get(applicant)!)) return;
-      lane.waiting.delete(applicant);
+      pool.waiting.delete(applicant);
       applicant.onGrantChanged();
     }
   }
@@ -151,16 +151,16 @@ export class RequestMemory {
   /** Lapses slow senders' grants in favor of waiting connections, while there is memory for their partial requests. */
   #makeWay(nowMs: MonotonicMs): Applicant[] {
     const grants = [...this.#grants];
-    const lapsed = grants.filter(([, { lane, state }]) => state === "lapsed" || lane === this.#slowLane);
+    const lapsed = grants.filter(([, { pool, state }]) => state === "lapsed" || pool === this.#slowPool);
     let lapsedBytes = lapsed.reduce((sum, [{ bufferedBytes }]) => sum + bufferedBytes, 0);
     const obstacles = new Set<Applicant>();
     let isFull = false;
     for (const [applicant, grant] of grants) {
-      if (grant.state !== "held" || grant.lane.waiting.size === 0 || applicant.hasQueuedWrite) continue;
+      if (grant.state !== "held" || grant.pool.waiting.size === 0 || applicant.hasQueuedWrite) continue;
       const heldMs = nowMs - (grant.heldAtMs ??= nowMs);
       if (heldMs < GRANT_MS_MAX) continue;
       const { bufferedBytes } = applicant;
-      if (grant.lane === this.#slowLane) {
+      if (grant.pool === this.#slowPool) {
         if (applicant.isStuck(nowMs)) obstacles.add(applicant);
       } else if (lapsedBytes < this.#quarterBytes || bufferedBytes <= SLOW_START_BYTES_MAX) {
         lapsedBytes += bufferedBytes;
@@ -176,8 +176,8 @@ export class RequestMemory {
 
   #lapse(applicant: Applicant, grant: Grant): void {
     grant.state = "lapsed";
-    grant.lane.grantedBytes -= grant.bytes;
+    grant.pool.grantedBytes -= grant.bytes;
     applicant.onGrantChanged();
-    this.#serve(grant.lane);
+    this.#serve(grant.pool);
   }
 }

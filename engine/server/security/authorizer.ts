@@ -71,10 +71,10 @@ export class Authorizer {
   }
 
   /** The result is valid until the connection's principal changes. */
-  rightsOf(principal: Principal, remoteAddress: string): Rights {
+  permissionsOf(principal: Principal, remoteAddress: string): Permissions {
     // Kafka formats a client address as "/10.0.0.1"; ACL hosts have no slash.
     const host = clientHostOf(plainAddress(remoteAddress)).slice(1);
-    return new Rights(this, principal, host);
+    return new Permissions(this, principal, host);
   }
 
   /** A change invalidates cached results. It is negative until metadata loads; only super users have access then. */
@@ -167,7 +167,7 @@ function namesOf(codes: Readonly<Record<string, number>>): ReadonlyMap<number, s
  *
  * Owner: the connection. Errors: none.
  */
-export class Rights {
+export class Permissions {
   readonly principal: Principal;
   readonly #authorizer: Authorizer;
   readonly #client: ClientIdentity;

@@ -241,7 +241,7 @@ export class LogCleaner {
   }
 
   #free(log: Log): void {
-    log.compaction.settledSwapCount = log.compaction.swapCount;
+    log.compaction.finishedSwapCount = log.compaction.swapCount;
     this.#running.delete(log);
     this.#whenFree.get(log)?.();
     this.#whenFree.delete(log);

@@ -12,7 +12,7 @@ import { finish } from "./clean_batch.ts";
 import { RecordWalk } from "./clean_record.ts";
 
 /** The attributes and both deltas of a batch's first record. */
-const FIRST_HEAD_BYTES = 3;
+const FIRST_PREFIX_BYTES = 3;
 const ONE_RECORD = new Uint8Array(batch.BATCH_HEADER_BYTES);
 writeInt32(ONE_RECORD, batch.RECORDS_COUNT_AT, 1);
 
@@ -69,12 +69,12 @@ export class RecordSieve {
     }
     // An erasure that was aborted, or is another topic's, has the key too.
     if (!this.#noteOffsets.has(offset) && !this.#erasures.hides(note.key, offset)) return null;
-    const head = bytes.subarray(afterVarint(bytes, start), afterVarint(bytes, this.#walk.tailStart));
+    const prefix = bytes.subarray(afterVarint(bytes, start), afterVarint(bytes, this.#walk.tailStart));
     const encoded = encodeRecords([purgedRecord(note)], 0 as TimestampMs).bytes;
-    const fields = encoded.subarray(afterVarint(encoded, 0) + FIRST_HEAD_BYTES);
-    const length = new Uint8Array(sizeOfVarint(head.length + fields.length));
-    writeVarint(length, 0, head.length + fields.length);
-    return Buffer.concat([length, head, fields]);
+    const fields = encoded.subarray(afterVarint(encoded, 0) + FIRST_PREFIX_BYTES);
+    const length = new Uint8Array(sizeOfVarint(prefix.length + fields.length));
+    writeVarint(length, 0, prefix.length + fields.length);
+    return Buffer.concat([length, prefix, fields]);
   }
 }
 

@@ -7,7 +7,7 @@ import { RecordsError } from "../../core/model/records.ts";
 import type { Crc32c } from "../../core/model/records.ts";
 import { joined } from "../segment/pieces.ts";
 import { EXACT_TIMESTAMP_MAX, finish } from "./clean_batch.ts";
-import { RecordHeads, recordTooLarge } from "../log/record_headers.ts";
+import { RecordHeaderParser, recordTooLarge } from "../log/record_headers.ts";
 
 /** Target uncompressed size of a part; one record may exceed it. Compressing it blocks the event loop a few ms. */
 export const PART_BYTES = 1024 * 1024;
@@ -30,7 +30,7 @@ export async function splitBatch(
   crc32c: Crc32c,
   recordBytesMax = Infinity,
 ): Promise<Uint8Array> {
-  const headers = new RecordHeads();
+  const headers = new RecordHeaderParser();
   const splitting = new Splitting(stored, codecs, crc32c);
   const codec = (batch.attributesOf(stored, 0) & batch.CODEC_MASK) as Codec;
   // Nothing would catch an exception thrown inside the callback.

@@ -167,7 +167,7 @@ export class LogDirectories {
   }
 
   /** Returns the partition's directory, assigning one if needed. Returns `named` if that directory is missing. */
-  settle(topic: string, partition: number, named: Uuid | undefined): Uuid {
+  resolvePlace(topic: string, partition: number, named: Uuid | undefined): Uuid {
     const home = this.#find(topic, partition);
     if (home !== null) return home.id!;
     if (named !== undefined && this.#isMissing(named)) return named;
@@ -330,7 +330,7 @@ export class LogDirectories {
   /** `named`: the directory that the metadata names for it, which counts while the log has no folder. */
   openLog(topic: string, partition: number, topicId: Uuid, config: LogConfig, named?: Uuid): Log {
     if (this.#holders.length > 1) this.#clearReplaced(topic, partition, topicId, named);
-    const id = this.settle(topic, partition, named);
+    const id = this.resolvePlace(topic, partition, named);
     const member = this.#members.find((one) => one.id === id);
     if (member === undefined) {
       const name = partitionDirectoryName(topic, partition);

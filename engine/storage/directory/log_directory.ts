@@ -432,7 +432,7 @@ export class LogDirectory {
       runEnd: this.#runEndOf(entry),
       preview: entry === null ? undefined : preview,
       ...this.#checkpoints.of(topic, partition),
-      ...(this.#environment.hasPeers && entry?.isStranger === false && {
+      ...(this.#environment.hasPeers && entry?.isDistrusted === false && {
         compactedBelow: this.#checkpoints.compactedBelow(topic, partition),
       }),
     };
@@ -444,7 +444,7 @@ export class LogDirectory {
       entry.log = log;
       entry.failure = null;
       entry.isTruncating = false;
-      entry.isStranger = false;
+      entry.isDistrusted = false;
       entry.needsRecovery = false;
     }
     this.#opened(log);
@@ -462,7 +462,7 @@ export class LogDirectory {
   /** A stranger's files are not as the last run left them, and no fsync of this run has failed. */
   #runEndOf(entry: PartitionEntry | null): RunEnd {
     if (entry === null) return "clean";
-    if (entry.isStranger) return "crashed";
+    if (entry.isDistrusted) return "crashed";
     return this.#runEnd === "none" ? "unknown" : this.#runEnd;
   }
 
@@ -501,7 +501,7 @@ export class LogDirectory {
   distrust(topic: string, partition: number): void {
     const entry = this.#entries.find(topic, partition);
     if (entry === null) return;
-    entry.isStranger = true;
+    entry.isDistrusted = true;
     entry.needsRecovery = true;
     this.#hasStrangers = true;
   }

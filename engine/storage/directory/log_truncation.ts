@@ -148,7 +148,7 @@ export class LogTruncation {
 
   /**
    * Takes everything at and beyond `offset` off a log whose leader has something else there. Resolves to
-   * the log that takes its place when the cut is on the device: nothing brings back what went. The old one
+   * the log that takes its place when the truncation is on the device: nothing brings back what went. The old one
    * is closed, and nobody appends to it from the call on. Rejects with a DiskFault; who asks for the log
    * opens it again then.
    */
@@ -209,7 +209,7 @@ export class LogTruncation {
       await linkFolder(disk, source, prepared, topicId, checkWanted);
       checkWanted();
       const bounds = { logStartOffset, endOffset, keptOffset: () => 0 as Offset, recoveryPoint: endOffset };
-      const linked = await this.#cutAndReopen(log, bounds, async (dir) => {
+      const linked = await this.#truncateAndReopen(log, bounds, async (dir) => {
         disk.removeTree(dir);
         disk.rename(prepared, dir);
         await disk.syncDirectoryLater(this.#parts.dir);
@@ -234,7 +234,7 @@ export class LogTruncation {
   }
 
   /**
-   * What is there of a log whose cut was rejected. Throws DiskFault, and KafkaError when the log is of nobody
+   * What is there of a log whose truncation was rejected. Throws DiskFault, and KafkaError when the log is of nobody
    * any more.
    */
   reopenLog({ config, partition, topic, topicId }: Log): Log {
@@ -242,8 +242,8 @@ export class LogTruncation {
     return this.#parts.openLog(topic, partition, topicId, config);
   }
 
-  #replaceLog(log: Log, bounds: NewBounds, cut: (dir: string) => Promise<void>): Promise<Log> {
-    return this.#whileReplacing(this.#cutAndReopen(log, bounds, cut));
+  #replaceLog(log: Log, bounds: NewBounds, truncate: (dir: string) => Promise<void>): Promise<Log> {
+    return this.#whileReplacing(this.#truncateAndReopen(log, bounds, truncate));
   }
 
   #whileReplacing<Result>(replacing: Promise<Result>): Promise<Result> {
@@ -251,21 +251,21 @@ export class LogTruncation {
     return replacing.finally(() => this.#replacing.delete(replacing));
   }
 
-  async #cutAndReopen(
+  async #truncateAndReopen(
     log: Log,
     { endOffset, keptOffset, logStartOffset, recoveryPoint }: NewBounds,
-    cut: (dir: string) => Promise<void>,
+    truncate: (dir: string) => Promise<void>,
   ): Promise<Log> {
     const { config, partition, topic } = log;
     const entry = this.#entries.find(topic, partition);
-    assert(entry?.log === log, "a log of another directory is cut", topic, partition);
+    assert(entry?.log === log, "a log of another directory is truncated", topic, partition);
     try {
       await closeForGood(log, this.#parts);
       const startsAnew = logStartOffset !== log.logStartOffset;
       if (entry.log === log) {
         await this.#checkpoints.persistCut(topic, partition, { endOffset, keptOffset: keptOffset(), startsAnew });
       }
-      if (entry.log === log) await cut(log.dir);
+      if (entry.log === log) await truncate(log.dir);
     } finally {
       if (entry.log === log) markForRecovery(entry, true);
     }
@@ -277,7 +277,7 @@ export class LogTruncation {
     const replacement = this.#parts.openSuccessor(log, { ...offsets, runEnd: "killed" });
     entry.log = replacement;
     entry.needsRecovery = false;
-    entry.isStranger = false;
+    entry.isDistrusted = false;
     entry.isTruncating = false;
     try {
       await replacement.persistEmptyStart();

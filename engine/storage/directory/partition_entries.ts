@@ -16,7 +16,7 @@ export interface PartitionEntry {
   /** In `partition.metadata`, if that was read since the log was last opened. */
   foundTopicId: Uuid | null;
   /** See LogDirectory.distrust. */
-  isStranger: boolean;
+  isDistrusted: boolean;
   /** A follower is removing the end of this log, and fetches again whatever follows its valid batches. */
   isTruncating: boolean;
 }
@@ -70,7 +70,7 @@ const NEW_ENTRY = {
   preview: null,
   failure: null,
   foundTopicId: null,
-  isStranger: false,
+  isDistrusted: false,
   isTruncating: false,
 };
 
@@ -79,5 +79,5 @@ export function markForRecovery(entry: PartitionEntry, isTruncating: boolean): v
   entry.isTruncating = isTruncating;
   entry.log = null;
   entry.needsRecovery = true;
-  entry.isStranger = true;
+  entry.isDistrusted = true;
 }

@@ -187,11 +187,11 @@ export class Journal implements Syncer {
   }
 
   async retire(): Promise<void> {
-    await this.#pair?.settleOther();
+    await this.#pair?.checkpointOther();
     await this.#alone(async () => {
       if (this.#pair?.current.isVoid === false) await this.#pair.turn();
     });
-    await this.#pair?.settleOther();
+    await this.#pair?.checkpointOther();
   }
 
   async wipe(): Promise<void> {

@@ -8,10 +8,11 @@ import { JournalFile } from "./journal_file.ts";
 import { JOURNAL_FILES } from "./journal_format.ts";
 
 /** Logs that catch up with one commit of the file system. A block may have to wait behind their bytes. */
-const SETTLING_AT_ONCE = 8;
+const CHECKPOINTS_AT_ONCE = 8;
 
 /**
- * JournalPair: the two files of a journal. While one is written, the logs in the other settle, and then it is void.
+ * JournalPair: the two files of a journal. While one is written, the logs in the other are checkpointed, and then it is
+ * void.
  *
  * Owner: one Journal, which has no block in flight while it calls `makeRoom`, `turn`, `shrinkTo` or `remove`.
  * Errors: KafkaError, after which each call may be repeated.
@@ -20,8 +21,8 @@ export class JournalPair {
   current: JournalFile;
   #other: JournalFile;
   readonly #bytesMax: number;
-  #settling: Promise<void> | null = null;
-  /** While `#settling` is that of `prefill`; it ends early when somebody waits for the file. */
+  #checkpointing: Promise<void> | null = null;
+  /** While `#checkpointing` is that of `prefill`; it ends early when somebody waits for the file. */
   #isPrefilling = false;
   #isOtherPrefilled = false;
   #isStopped = false;
@@ -63,56 +64,56 @@ export class JournalPair {
     if (this.current.hasRoomFor(bytes, fileBytes)) return true;
     if (this.#other.isVoid || !this.current.hasRoomFor(bytes, this.#bytesMax)) return false;
     probe("journal file outgrows its size");
-    this.settleOther().catch(ignore); // once more, if it failed
+    this.checkpointOther().catch(ignore); // once more, if it failed
     return true;
   }
 
-  /** The other file is written from now on, and the logs of this one settle. */
+  /** The other file is written from now on, and the logs of this one are checkpointed. */
   async turn(): Promise<void> {
     // A prefill may begin while this waits.
-    do await this.settleOther();
-    while (this.#settling !== null);
+    do await this.checkpointOther();
+    while (this.#checkpointing !== null);
     const [current, other] = [this.current, this.#other];
     assert(other.isVoid && other.use.generation === current.use.generation + 1, "a journal file is used out of turn");
     [this.current, this.#other] = [other, current];
     this.#isOtherPrefilled = false;
-    this.settleOther().catch(ignore);
+    this.checkpointOther().catch(ignore);
   }
 
   /** Resolves when the other file is void. */
-  settleOther(): Promise<void> {
+  checkpointOther(): Promise<void> {
     this.#isPrefilling = false;
-    return (this.#settling ??= this.#settle(this.#other).finally(() => (this.#settling = null)));
+    return (this.#checkpointing ??= this.#checkpoint(this.#other).finally(() => (this.#checkpointing = null)));
   }
 
   /** Writes the other file up to `bytes`, if it is void and while `hasRoom`. Then it takes over from one that grows. */
   prefill(bytes: number, hasRoom: () => boolean): void {
     const file = this.#other;
-    if (this.#settling !== null || !file.isVoid || file.writtenBytes >= bytes) return;
+    if (this.#checkpointing !== null || !file.isVoid || file.writtenBytes >= bytes) return;
     const fill = async (): Promise<void> => {
       while (this.#isPrefilling && !this.#isStopped && file.writtenBytes < bytes && hasRoom()) await file.grow();
       this.#isOtherPrefilled = file.writtenBytes >= bytes;
       if (this.#isOtherPrefilled) probe("journal file is prefilled");
     };
     this.#isPrefilling = true;
-    this.#settling = fill()
+    this.#checkpointing = fill()
       .catch(ignore)
-      .finally(() => (this.#settling = null));
+      .finally(() => (this.#checkpointing = null));
   }
 
   async shrinkTo(bytes: number): Promise<void> {
-    await this.settleOther();
+    await this.checkpointOther();
     for (const file of [this.current, this.#other]) await file.shrinkTo(bytes);
   }
 
   async wipeWhenVoid(): Promise<void> {
-    await this.settleOther();
+    await this.checkpointOther();
     this.#isOtherPrefilled = false;
     for (const file of [this.current, this.#other]) if (!this.#isStopped) await file.wipeWhenVoid();
   }
 
   async remove(): Promise<void> {
-    await this.settleOther();
+    await this.checkpointOther();
     for (const file of [this.current, this.#other]) await file.remove();
   }
 
@@ -120,16 +121,16 @@ export class JournalPair {
     this.#isStopped = true;
   }
 
-  async #settle(file: JournalFile): Promise<void> {
+  async #checkpoint(file: JournalFile): Promise<void> {
     const logs = file.logs.values();
-    const settleNext = async (): Promise<void> => {
+    const checkpointNext = async (): Promise<void> => {
       for (const log of logs) {
         await log.settle();
         file.logs.delete(log);
       }
     };
     // All of them: one left behind would strike logs off the next use of the file.
-    await allOf(Array.from({ length: SETTLING_AT_ONCE }, settleNext));
+    await allOf(Array.from({ length: CHECKPOINTS_AT_ONCE }, checkpointNext));
     if (!this.#isStopped) await file.void();
   }
 }

@@ -114,9 +114,9 @@ export class JournalReader {
 
   #lose(from: number, to: number): void {
     this.damage ??= `${this.path} is damaged at bytes ${from} to ${to}`;
-    // Receipts lag behind their blocks, so a file that was cut may have lost more than they list.
-    const isCut = (this.#file?.size() ?? 0) < to;
-    if (isCut || to > this.#durableBytes) this.unknownLosses++;
+    // Receipts lag behind their blocks, so a file that was truncated may have lost more than they list.
+    const isTruncated = (this.#file?.size() ?? 0) < to;
+    if (isTruncated || to > this.#durableBytes) this.unknownLosses++;
   }
 
   /** Fills the rest with zeros where the file ends. */

@@ -1,6 +1,6 @@
 /**
  * Beside each journal file, `N.receipts` says what that file must contain. Without it, a zeroed first sector would look
- * like a void file, and a cut or a bad last block like a torn write.
+ * like a void file, and a truncation or a bad last block like a torn write.
  *
  *   byte 64     an empty block that names the current use. It is fsynced before that use begins
  *   byte 4096   one receipt for each durable block: its entries without their bytes, each with the log's end offset in

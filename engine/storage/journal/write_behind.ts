@@ -135,7 +135,9 @@ export class WriteBehind implements TailHolder, TailOwner {
       void attempt(() => andThen(tail.writeOut(end), () => this.#writeBack(tail.file)), throwUnlessFault);
   }
 
-  /** Left to the kernel or to the next settling, all segments would be written at once, and acks would wait for it. */
+  /**
+   * Left to the kernel or to the next checkpoint, all segments would be written at once, and acks would wait for it.
+   */
   #writeBack(file: DiskFile): void {
     file.writeBack(this.#writeBackBytesMin).catch(throwUnlessFault);
   }

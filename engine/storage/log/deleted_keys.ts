@@ -84,9 +84,9 @@ export class DeletedKeys {
     const long = new Set(erasures.notes.flatMap((each) => ("key" in each ? each.key.slice(0, KEY_BYTES_MAX) : [])));
     for (const [name, offset] of note.newest) {
       // A name that was cut short may stand for other keys too.
-      const isCut = name.length === KEY_BYTES_MAX && (long.has(name) || long.has(streamOf(name)));
-      if (isCut) note.from = Math.max(note.from, offset + 1);
-      if (isCut || erasures.hides(name, offset)) note.newest.delete(name);
+      const isTruncated = name.length === KEY_BYTES_MAX && (long.has(name) || long.has(streamOf(name)));
+      if (isTruncated) note.from = Math.max(note.from, offset + 1);
+      if (isTruncated || erasures.hides(name, offset)) note.newest.delete(name);
     }
     while (this.#updating !== null) await this.#updating.catch(ignore);
     await (this.#updating = this.#save(note)
@@ -188,7 +188,7 @@ export class DeletedKeys {
     if (bytes.length > CRC_BYTES && scans().crc32c(bytes, CRC_BYTES, bytes.length) === readUint32(bytes, 0)) {
       const text = Buffer.from(bytes.subarray(CRC_BYTES)).toString();
       const { from, keys, to } = JSON.parse(text) as { from: number; to: number; keys: [string, number][] };
-      // A log that was cut below the note's end has other records there.
+      // A log that was truncated below the note's end has other records there.
       if (to <= this.#log.logEndOffset) return { from, to: (this.#savedTo = to), newest: new Map(keys) };
     }
     return { from: 0, to: 0, newest: new Map() };

@@ -60,7 +60,7 @@ export function scanFrom(log: SurveyedLog, offset: Offset, { durableOffset, star
       }
       const isUnreadable =
         hasLater || (position < file.size() && (nextBase !== undefined || !search.isBlankAt(position)));
-      // `missingParts` judges the gaps below the durable offset.
+      // `missingParts` evaluates the gaps below the durable offset.
       const isBeforeGap = isDense && endOffset >= durableOffset && endOffset < (nextBase ?? 0);
       if (!isUnreadable && !isBeforeGap) return { endOffset, broken: null };
       const reason = isUnreadable ? "no valid batch continues the log" : MISSING_SEGMENT;

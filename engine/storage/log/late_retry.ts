@@ -68,9 +68,9 @@ export function findOriginal(
 
 /** The leader may have rewritten the original's attributes and maximum timestamp. */
 function hasSameChecksum(records: readonly Uint8Array[], stored: HeaderScanner): boolean {
-  const head = records[0]!;
-  const header = new Uint8Array(head.subarray(0, BATCH_HEADER_BYTES));
-  rewriteHeader([header, head.subarray(BATCH_HEADER_BYTES), ...records.slice(1)], stored);
+  const firstChunk = records[0]!;
+  const header = new Uint8Array(firstChunk.subarray(0, BATCH_HEADER_BYTES));
+  rewriteHeader([header, firstChunk.subarray(BATCH_HEADER_BYTES), ...records.slice(1)], stored);
   return crcOf(header, 0) === stored.crc;
 }
 

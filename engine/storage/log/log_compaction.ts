@@ -11,7 +11,7 @@ export class LogCompaction {
   /** Each swap may move records within their files. */
   swapCount = 0;
   /** `swapCount` when the cleaner last let go of the log. */
-  settledSwapCount = 0;
+  finishedSwapCount = 0;
   /** It grows before and after a swap for the batches of another replica. */
   recopyCount = 0;
   /** An embedded database sets it: see SpentMarkers. */

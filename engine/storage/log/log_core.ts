@@ -168,7 +168,7 @@ export class LogCore implements LogParts {
     if (offset <= this.logStartOffset) return;
     this.logStartOffset = offset;
     this.log.activate();
-    // An older history with the same epochs is not wrong, only longer, and cut when it is read: its file
+    // An older history with the same epochs is not wrong, only longer, and truncated when it is read: its file
     // need not follow before the stop. To replace it takes two syncs, which others would wait for.
     if (this.log.epochs.truncateFromStart(offset)) this.epochFile.lags = true;
     this.progress.startMoved();

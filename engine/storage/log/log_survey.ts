@@ -53,7 +53,7 @@ export interface Stop {
   readonly reason: string;
 }
 
-export const MISSING_SEGMENT = "the file was cut, or the segment after it is missing";
+export const MISSING_SEGMENT = "the file was truncated, or the segment after it is missing";
 
 /** Looks at what follows the stop. */
 export function surveyBreak(log: SurveyedLog, { baseOffset, endOffset, position, reason }: Stop): ScannedLog {
@@ -96,7 +96,7 @@ function validRest({ dir, disk }: SurveyedLog, baseOffset: Offset, position: num
 }
 
 /**
- * The sealed segments with durable records that are cut or missing. It reads only the end of each one: corrupt
+ * The sealed segments with durable records that are truncated or missing. It reads only the end of each one: corrupt
  * bytes are left to the scrub, which repairs them while the log stays in service.
  */
 export function* missingParts(log: SurveyedLog, evidence: Evidence): Generator<Stop, void, undefined> {
@@ -118,7 +118,7 @@ export function* missingParts(log: SurveyedLog, evidence: Evidence): Generator<S
     const end = log.preview?.ends.get(baseOffset) ?? readSegmentEnd(log, baseOffset);
     if (end !== null && (log.isCompacted || end.endOffset >= upTo)) continue;
     const path = segmentPath(log.dir, baseOffset, LOG_SUFFIX);
-    const stop = withFile(log.disk, path, (file) => cutIn(log, file, baseOffset, upTo));
+    const stop = withFile(log.disk, path, (file) => truncationIn(log, file, baseOffset, upTo));
     if (stop !== null) yield stop;
   }
 }
@@ -134,14 +134,14 @@ export function readSegmentEnd(log: LogFolder, baseOffset: Offset): SegmentEnd |
   });
 }
 
-function cutIn(log: SurveyedLog, file: DiskFile, baseOffset: Offset, upTo: number): Stop | null {
+function truncationIn(log: SurveyedLog, file: DiskFile, baseOffset: Offset, upTo: number): Stop | null {
   const sizeBytes = file.size();
   const indexed = lastIndexed(log, baseOffset);
   const isIndexInside = indexed.position === 0 || indexed.position < sizeBytes;
   // The index may be the file that is wrong.
   const { endOffset, isDense, position } = walkHeaders(log.scanner, file, baseOffset, 0, sizeBytes);
   if (endOffset >= upTo) return null;
-  const stop = { baseOffset, position, endOffset, reason: "the file was cut" };
+  const stop = { baseOffset, position, endOffset, reason: "the file was truncated" };
   if (!isIndexInside && indexed.offset >= endOffset && indexed.offset < upTo) return stop;
   if (position < sizeBytes) return endsInsideBatch(file, position, endOffset) ? stop : null;
   return isDense && !log.isCompacted ? { ...stop, reason: MISSING_SEGMENT } : null;

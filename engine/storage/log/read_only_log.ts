@@ -90,7 +90,7 @@ const NOWHERE: KnownPosition = { offset: -1 as Offset, file: null, position: 0 }
 export class ReadOnlyLog {
   readonly dir: string;
   /** The count rises whenever a refresh finds that a segment was replaced. */
-  readonly compaction = { settledSwapCount: 0, recopyCount: 0 };
+  readonly compaction = { finishedSwapCount: 0, recopyCount: 0 };
   readonly #options: ReadOnlyLogOptions;
   readonly #scanner = new HeaderScanner();
   readonly #indexes = new LastIndex();
@@ -382,7 +382,7 @@ export class ReadOnlyLog {
       const identity = disk.identityOf(path);
       const isReplaced = this.#identities.has(base) && this.#identities.get(base) !== identity;
       identities.set(base, identity);
-      if (isReplaced) this.compaction.settledSwapCount++;
+      if (isReplaced) this.compaction.finishedSwapCount++;
       else if (segment?.file.path === path && (next === undefined || segment.readableEnd === next)) {
         known.delete(base);
         return segment;

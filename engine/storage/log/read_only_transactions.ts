@@ -35,7 +35,7 @@ export class ReadOnlyTransactions {
   #producers: ProducerState | null = null;
   /** In the order of their markers. Each load replaces them, so they shrink with the transaction indexes. */
   #aborted: AbortedTransaction[] = [];
-  /** The log's `settledSwapCount` at the last load. */
+  /** The log's `finishedSwapCount` at the last load. */
   #loadedAfterSwaps = 0;
   #decided: { readonly firstOffset: Offset; readonly decision: CommitDecision } | null = null;
 
@@ -122,7 +122,7 @@ export class ReadOnlyTransactions {
   #current(): ProducerState {
     const known = this.#producers;
     const { compaction, logEndOffset, readableSegments } = this.#log;
-    const isOutdated = this.#aborted.length > 0 && compaction.settledSwapCount > this.#loadedAfterSwaps;
+    const isOutdated = this.#aborted.length > 0 && compaction.finishedSwapCount > this.#loadedAfterSwaps;
     if (known?.endOffset === logEndOffset && !isOutdated) return known;
     this.#producers = null;
     // Retention and compaction can remove markers from sealed segments.
@@ -167,7 +167,7 @@ export class ReadOnlyTransactions {
     this.#aborted = [...byMarker.values()]
       .filter(({ lastOffset }) => lastOffset >= this.#log.logStartOffset && lastOffset < producers.endOffset)
       .sort((one, other) => one.lastOffset - other.lastOffset);
-    this.#loadedAfterSwaps = this.#log.compaction.settledSwapCount;
+    this.#loadedAfterSwaps = this.#log.compaction.finishedSwapCount;
     return producers;
   }
 

@@ -7,7 +7,7 @@ const HEADER_BYTES_MAX = 5 + 1 + 10 + 5;
 export type OnRecord = (offsetDelta: number, timestampDelta: number) => void;
 
 /** Parses the header of each record in a batch that is decompressed in chunks, without retaining the chunks. */
-export class RecordHeads {
+export class RecordHeaderParser {
   largestRecordBytes = 0;
   /** Without the length field, as max.decompressed.message.bytes counts. */
   largestBodyBytes = 0;

@@ -16,7 +16,7 @@ import type { Scans } from "../../io/scans.ts";
 import { refusal, refuseClientRecords } from "./append_plan.ts";
 import type { AppendRefusal, AppendRules } from "./append_plan.ts";
 import { joined, totalBytes } from "../segment/pieces.ts";
-import { RecordHeads, recordTooLarge } from "./record_headers.ts";
+import { RecordHeaderParser, recordTooLarge } from "./record_headers.ts";
 
 /**
  * The input for validating a compressed batch's records during decompression. Validation returns a refusal, or null
@@ -44,7 +44,7 @@ export async function inspectRecords(inspection: Inspection, recordBytesMax: num
   const bodyBytesMax = limit < DECOMPRESSED_BYTES_UNLIMITED && scan.codec !== Codec.none ? limit : Infinity;
   const bytesMax = Math.min(recordBytesMax, bodyBytesMax);
   let walk = startWalk(scan);
-  const headers = bytesMax === Infinity ? null : new RecordHeads();
+  const headers = bytesMax === Infinity ? null : new RecordHeaderParser();
   try {
     const surelyFits = totalBytes(batch) * BLOCK_RATIO_MAX <= bytesMax;
     const reason = surelyFits ? await decompressOnThread(inspection, walk) : UNPACKS_TO_MORE;

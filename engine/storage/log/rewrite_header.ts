@@ -8,9 +8,9 @@ export function rewriteHeader(
   records: readonly Uint8Array[],
   { attributes, maxTimestamp }: Pick<AppendPlan, "attributes" | "maxTimestamp">,
 ): void {
-  const head = records[0]!;
-  writeInt16(head, ATTRIBUTES_AT, attributes);
-  writeInt64(head, MAX_TIMESTAMP_AT, maxTimestamp);
-  const covered = [head.subarray(ATTRIBUTES_AT), ...records.slice(1)];
-  writeInt32(head, CRC_AT, scans().crc32cPieces(covered));
+  const firstChunk = records[0]!;
+  writeInt16(firstChunk, ATTRIBUTES_AT, attributes);
+  writeInt64(firstChunk, MAX_TIMESTAMP_AT, maxTimestamp);
+  const covered = [firstChunk.subarray(ATTRIBUTES_AT), ...records.slice(1)];
+  writeInt32(firstChunk, CRC_AT, scans().crc32cPieces(covered));
 }

@@ -18,7 +18,7 @@ import { PendingRead, whenLoaded } from "../segment/pending_read.ts";
 import type { HeaderScanner } from "../segment/header_scanner.ts";
 import type { ReadableSegment } from "../segment/segment.ts";
 import { intactBatch, nextInOrder, positionOf } from "../segment/segment_lookup.ts";
-import { RecordHeads } from "./record_headers.ts";
+import { RecordHeaderParser } from "./record_headers.ts";
 import { Semaphore } from "../../io/async/semaphore.ts";
 
 /** A record found by its time. */
@@ -245,7 +245,7 @@ async function inPieces(
   { codecs, from, upTo }: Omit<TimestampQuery, "timestamp">,
   look: (records: Iterable<TimestampHit>) => TimestampHit | null,
 ): Promise<TimestampHit | null> {
-  const heads = new RecordHeads();
+  const heads = new RecordHeaderParser();
   const baseTimestamp = baseTimestampOf(bytes, 0);
   const codec = (attributes & CODEC_MASK) as Codec;
   let found: TimestampHit | null = null;

@@ -108,10 +108,10 @@ export class BatchVerifier {
       this.#note(batchAt(scan, row, start), start + scan.position[row]! + scan.size[row]!);
     }
     this.position += scan.stoppedAt;
-    // What has stopped the scan is judged by the next one, which starts there and tells the formats apart.
+    // What has stopped the scan is evaluated by the next one, which starts there and tells the formats apart.
     if (scan.count > 0) return true;
-    const isCut = result === SCAN_PARTIAL && !isAll && this.position + scan.neededBytes <= this.#end.position;
-    if (isCut) this.#beginOpen(bytes);
+    const isTruncated = result === SCAN_PARTIAL && !isAll && this.position + scan.neededBytes <= this.#end.position;
+    if (isTruncated) this.#beginOpen(bytes);
     else this.#failChecksum();
     return false;
   }

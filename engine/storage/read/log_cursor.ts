@@ -32,7 +32,7 @@ export interface CopyOptions {
    */
   readonly onOutOfRange?: "fail" | "end" | "skip" | "restart";
   /** Memory for so many bytes. Default: a new array. */
-  readonly room?: ((byteCount: number) => Uint8Array) | undefined;
+  readonly allocate?: ((byteCount: number) => Uint8Array) | undefined;
   /** Wraps each wait for storage. */
   readonly during?: (wait: Promise<void>) => Promise<void>;
 }
@@ -97,7 +97,7 @@ export class LogCursor<Plan extends RecordsPlan = RecordsPlan> {
     return { ...source.planRead(this.offset, 0, this.#isolation, false), errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER };
   }
 
-  /** The second half: cuts a plan of this turn before its first batch that is not verified. */
+  /** The second half: shortens a plan of this turn before its first batch that is not verified. */
   verified(plan: Plan, nowMs: number): Plan {
     const { ranges } = plan;
     for (let index = 0; index < ranges.length; index++) {
@@ -108,23 +108,23 @@ export class LogCursor<Plan extends RecordsPlan = RecordsPlan> {
       let verifiedEnd = unverifiedFrom(range).position;
       if (verifiedEnd < end) verifiedEnd = verifyCached(range);
       verifyAhead(range, verifiedEnd);
-      if (verifiedEnd < end) return this.#cut(plan, index, verifiedEnd);
+      if (verifiedEnd < end) return this.#shorten(plan, index, verifiedEnd);
       range.loaded?.share();
     }
     return plan;
   }
 
-  #cut(plan: Plan, index: number, position: number): Plan {
+  #shorten(plan: Plan, index: number, position: number): Plan {
     const range = plan.ranges[index]!;
     const ranges = plan.ranges.slice(0, index);
     if (position > range.position) ranges.push({ ...range, length: position - range.position, loaded: null });
-    const cut = { ...plan, ranges, byteCount: ranges.reduce((sum, { length }) => sum + length, 0) };
+    const shortened = { ...plan, ranges, byteCount: ranges.reduce((sum, { length }) => sum + length, 0) };
     if (range.file.verified.damagedAt !== position) {
       const end = Math.min(range.position + range.length, position + LOAD_BYTES_MAX);
-      return { ...cut, pending: PendingRead.onDisk(async () => void (await verifyUpTo(range, end))) };
+      return { ...shortened, pending: PendingRead.onDisk(async () => void (await verifyUpTo(range, end))) };
     }
     const errorCode = this.#source.reportDamage(unverifiedFrom(range).nextOffset, this.#isolation);
-    return cut.byteCount > 0 ? cut : { ...cut, errorCode };
+    return shortened.byteCount > 0 ? shortened : { ...shortened, errorCode };
   }
 
   /** The next batches, or null if there are none yet. A bad batch ends a run, and fails the read that starts there. */
@@ -147,7 +147,7 @@ export class LogCursor<Plan extends RecordsPlan = RecordsPlan> {
       try {
         if (pending !== undefined) await (options.during?.(pending.loadOrFail()) ?? pending.loadOrFail());
         if (byteCount === 0) continue;
-        const bytes = copyRanges(ranges, options.room?.(byteCount) ?? new Uint8Array(byteCount));
+        const bytes = copyRanges(ranges, options.allocate?.(byteCount) ?? new Uint8Array(byteCount));
         return { bytes: bytes instanceof Promise ? await bytes : bytes, plan };
       } catch (error) {
         if (!(error instanceof DiskFault && this.#wasReplaced(error))) throw error;

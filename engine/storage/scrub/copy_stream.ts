@@ -16,7 +16,7 @@ export type CopySource = (offset: Offset, maxBytes: number) => Promise<Copy>;
 export type ReplicaCopies = (log: Log) => readonly CopySource[];
 
 export interface CopiedBatch {
-  readonly head: BatchHeader;
+  readonly header: BatchHeader;
   readonly bytes: Uint8Array;
 }
 
@@ -50,9 +50,9 @@ const FALLBACK_BYTES = 16 * 1024;
 export async function* copyBatches(request: CopyRequest): AsyncGenerator<readonly CopiedBatch[]> {
   for (let next = request.from; next < request.to;) {
     const run = await nextRun(request, next);
-    assert(run.at(-1)!.head.lastOffset >= next, "a verified run does not advance the copy", next);
-    yield run.filter(({ head }) => head.baseOffset < request.to);
-    next = (run.at(-1)!.head.lastOffset + 1) as Offset;
+    assert(run.at(-1)!.header.lastOffset >= next, "a verified run does not advance the copy", next);
+    yield run.filter(({ header }) => header.baseOffset < request.to);
+    next = (run.at(-1)!.header.lastOffset + 1) as Offset;
   }
 }
 
@@ -72,17 +72,17 @@ function verifiedRun(request: CopyRequest, offset: Offset, bytes: Uint8Array): C
   const { log, native, to } = request;
   const run: CopiedBatch[] = [];
   for (let at = 0, next = offset; next < to;) {
-    const head = headerAt(bytes, at);
-    if (head === null || at + head.sizeBytes > bytes.length) break;
-    const end = at + head.sizeBytes;
+    const header = headerAt(bytes, at);
+    if (header === null || at + header.sizeBytes > bytes.length) break;
+    const end = at + header.sizeBytes;
     const isTrusted =
-      hasTrueOffset(request, head, next, at === 0, headerAt(bytes, end)) &&
-      agreesWithEpochs(log.epochs.entries, head) &&
-      hasValidChecksum(native, bytes, at, head);
+      hasTrueOffset(request, header, next, at === 0, headerAt(bytes, end)) &&
+      agreesWithEpochs(log.epochs.entries, header) &&
+      hasValidChecksum(native, bytes, at, header);
     if (!isTrusted) break;
-    run.push({ head, bytes: bytes.subarray(at, end) });
+    run.push({ header, bytes: bytes.subarray(at, end) });
     at = end;
-    next = (head.lastOffset + 1) as Offset;
+    next = (header.lastOffset + 1) as Offset;
   }
   return run;
 }

@@ -11,7 +11,7 @@ type OpenRange = Omit<DamagedRange, "endPosition" | "to">;
 
 /** The last batch that passed validation. */
 interface Accepted {
-  readonly head: BatchHeader;
+  readonly header: BatchHeader;
   readonly position: number;
   /** Where the batch before it ended. */
   readonly expected: Offset;
@@ -48,26 +48,26 @@ export class DamageTracker {
   }
 
   /** Whether the checksum is worth computing. Inside a damaged range, most apparent headers are false matches. */
-  mayBeBatch(head: BatchHeader): boolean {
-    return this.#open === null || this.#fits(head);
+  mayBeBatch(header: BatchHeader): boolean {
+    return this.#open === null || this.#fits(header);
   }
 
   /** Records a batch with a valid checksum. */
-  batch(head: BatchHeader, position: number): void {
+  batch(header: BatchHeader, position: number): void {
     assert(position > (this.#last?.position ?? -1), "batches are not scanned in file order", position);
-    const isAccepted = head.baseOffset >= this.#next || this.#resolveOverlap(head);
-    if (!isAccepted || !this.#fits(head)) return this.damaged(position, OUT_OF_ORDER);
-    const agrees = agreesWithEpochs(this.#epochs, head);
+    const isAccepted = header.baseOffset >= this.#next || this.#resolveOverlap(header);
+    if (!isAccepted || !this.#fits(header)) return this.damaged(position, OUT_OF_ORDER);
+    const agrees = agreesWithEpochs(this.#epochs, header);
     if (agrees) this.#blameEpoch();
     const isEpochSuspect = !agrees && this.#last?.agreesWithEpochs !== false;
     const last = this.#last;
-    if (last !== null && isStrayEpoch(last.epochBefore, last.head.epoch, head.epoch)) {
+    if (last !== null && isStrayEpoch(last.epochBefore, last.header.epoch, header.epoch)) {
       this.#reject("a leader epoch is out of order");
     }
-    this.#close(position, head.baseOffset);
-    const epochBefore = this.#last?.head.epoch ?? NO_EPOCH;
-    this.#last = { head, position, expected: this.#next, epochBefore, agreesWithEpochs: agrees, isEpochSuspect };
-    this.#next = (head.lastOffset + 1) as Offset;
+    this.#close(position, header.baseOffset);
+    const epochBefore = this.#last?.header.epoch ?? NO_EPOCH;
+    this.#last = { header, position, expected: this.#next, epochBefore, agreesWithEpochs: agrees, isEpochSuspect };
+    this.#next = (header.lastOffset + 1) as Offset;
   }
 
   /** No valid batch starts at `position`. */
@@ -89,17 +89,17 @@ export class DamageTracker {
   }
 
   /**
-   * `head` begins below the end of the last batch. That one is suspect if it followed a gap and would have
-   * room before `head`. Returns false if either of the two could be wrong, so that `head` is rejected too.
+   * `header` begins below the end of the last batch. That one is suspect if it followed a gap and would have
+   * room before `header`. Returns false if either of the two could be wrong, so that `header` is rejected too.
    */
-  #resolveOverlap(head: BatchHeader): boolean {
+  #resolveOverlap(header: BatchHeader): boolean {
     const last = this.#last;
     if (last === null) return false;
-    const endWithoutGap = last.expected + last.head.lastOffset - last.head.baseOffset + 1;
-    if (last.head.baseOffset === last.expected || head.baseOffset < endWithoutGap) return false;
+    const endWithoutGap = last.expected + last.header.lastOffset - last.header.baseOffset + 1;
+    if (last.header.baseOffset === last.expected || header.baseOffset < endWithoutGap) return false;
     const followsDamage = this.#ranges.at(-1)?.endPosition === last.position;
     this.#reject(OUT_OF_ORDER);
-    return head.baseOffset === endWithoutGap && !followsDamage;
+    return header.baseOffset === endWithoutGap && !followsDamage;
   }
 
   #blameEpoch(): void {

@@ -110,13 +110,13 @@ async function replace(task: RecopyTask, old: SealedSegment, open: OpenTransacti
 }
 
 export function addCopied(output: CleanedOutput, copied: CopiedBatch, open: OpenTransactions | null): void {
-  const { bytes, head } = copied;
+  const { bytes, header } = copied;
   if (output.sizeBytes + bytes.length > SEGMENT_BYTES_MAX) {
     throw new NoGoodCopy("the other replica's copy fits into one segment only once it is compacted further");
   }
   const aborted = open === null ? null : abortedBy(open, copied);
   if (aborted !== null) output.addAborted(aborted);
-  output.add(bytes, 0, bytes.length, head.lastOffset, head.maxTimestamp);
+  output.add(bytes, 0, bytes.length, header.lastOffset, header.maxTimestamp);
 }
 
 async function* batchesOf(task: RecopyTask, segment: SealedSegment): AsyncGenerator<readonly CopiedBatch[]> {
@@ -133,7 +133,7 @@ async function* batchesOf(task: RecopyTask, segment: SealedSegment): AsyncGenera
   });
   for await (const run of runs) {
     guard(task, segment);
-    if ((run[0]?.head.baseOffset ?? Infinity) < segment.baseOffset) {
+    if ((run[0]?.header.baseOffset ?? Infinity) < segment.baseOffset) {
       throw new NoGoodCopy(`the other replica has no batch that starts at offset ${segment.baseOffset}`);
     }
     yield run;
@@ -159,19 +159,19 @@ async function ownCopy(log: Log, offset: Offset, maxBytes: number): Promise<Copy
 }
 
 /** Follows the transactions through a batch. Returns the transaction that it aborts, if any. */
-function abortedBy(open: OpenTransactions, { bytes, head }: CopiedBatch): AbortedTransaction | null {
-  const attributes = head.isLegacy ? 0 : attributesOf(bytes, 0);
+function abortedBy(open: OpenTransactions, { bytes, header }: CopiedBatch): AbortedTransaction | null {
+  const attributes = header.isLegacy ? 0 : attributesOf(bytes, 0);
   if ((attributes & TRANSACTIONAL_BIT) === 0) return null;
   const producerId = producerIdOf(bytes, 0);
   const firstOffset = open.get(producerId);
   if ((attributes & CONTROL_BIT) === 0) {
-    if (firstOffset === undefined) open.set(producerId, head.baseOffset);
+    if (firstOffset === undefined) open.set(producerId, header.baseOffset);
     return null;
   }
   open.delete(producerId);
   const isAbort = endTransactionMarker(bytes, 0, bytes.length)?.isAbort === true;
   if (firstOffset === undefined || !isAbort) return null;
   // A Map keeps the order of insertion, so its first value is the oldest open transaction.
-  const lastStableOffset = open.values().next().value ?? ((head.lastOffset + 1) as Offset);
-  return { producerId, firstOffset, lastOffset: head.lastOffset, lastStableOffset };
+  const lastStableOffset = open.values().next().value ?? ((header.lastOffset + 1) as Offset);
+  return { producerId, firstOffset, lastOffset: header.lastOffset, lastStableOffset };
 }

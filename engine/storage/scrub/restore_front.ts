@@ -146,7 +146,7 @@ class FrontCopy {
   }
 
   async #add(copied: CopiedBatch, from: Offset): Promise<void> {
-    const { baseOffset, lastOffset, sizeBytes } = copied.head;
+    const { baseOffset, lastOffset, sizeBytes } = copied.header;
     if (this.#parts.length === 0) await this.#begin(Math.min(from, baseOffset) as Offset);
     const last = this.#parts.at(-1)!;
     const isFull = last.output.sizeBytes > 0 && last.output.sizeBytes + sizeBytes > this.#task.log.config.segmentBytes;

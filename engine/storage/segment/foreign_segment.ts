@@ -54,7 +54,7 @@ export class ForeignSegment implements ReadableSegment {
       const bytes = new Uint8Array(length);
       return bytes.subarray(0, log.read(bytes, 0, length, run.from));
     };
-    const rest = batches.tail === run && stored(1)[0] === 0 ? run : run.restBeside(stored(run.bytes.length));
+    const rest = batches.tail === run && stored(1)[0] === 0 ? run : run.restAfter(stored(run.bytes.length));
     batches.tail = typeof rest === "string" ? null : rest;
     return rest;
   }

@@ -23,7 +23,7 @@ export class JournaledRun implements FileTail {
    * The part that the file still lacks, given what it has in [from, to). Its first byte is not zero.
    * "conflict": the file is shorter or has other bytes, after a truncation or a power loss.
    */
-  restBeside(stored: Uint8Array): JournaledRun | "complete" | "conflict" {
+  restAfter(stored: Uint8Array): JournaledRun | "complete" | "conflict" {
     if (stored.length < this.bytes.length) return "conflict";
     // The owner may have been writing while `stored` was read.
     if (stored.some((byte, at) => byte !== 0 && byte !== this.bytes[at])) return "conflict";

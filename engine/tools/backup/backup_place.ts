@@ -15,7 +15,7 @@ export interface BackupPlace {
   commit(key: string, bytes: Uint8Array): Promise<void>;
   remove(keys: readonly string[]): Promise<void>;
   /** Makes the removal of manifests durable. */
-  settleRemovals(): Promise<void>;
+  syncRemovals(): Promise<void>;
   close(): void;
 }
 

@@ -133,7 +133,7 @@ export class BucketPlace implements BackupPlace {
     }
   }
 
-  settleRemovals(): Promise<void> {
+  syncRemovals(): Promise<void> {
     return Promise.resolve();
   }
 

@@ -86,7 +86,7 @@ export class FolderPlace implements BackupPlace {
     for (const key of keys) this.#disk.remove(this.#path(key));
   }
 
-  async settleRemovals(): Promise<void> {
+  async syncRemovals(): Promise<void> {
     this.#disk.syncDirectory(this.#path("manifests"));
   }
 

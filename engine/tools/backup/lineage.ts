@@ -12,8 +12,8 @@ import { batchesOf } from "./saved_batches.ts";
 import type { Tools } from "./tools.ts";
 import type { GivenUp } from "../../storage/log/salvage_note.ts";
 
-/** Whether the logs were founded separately. A restored log has lost its beginning, and so is nobody's stranger. */
-export function areStrangers(one: History, other: History): boolean {
+/** Whether the logs were founded separately. A restored log has lost its beginning, and so counts as related to any. */
+export function areUnrelated(one: History, other: History): boolean {
   const [ours, theirs] = [foundingStamp(one), foundingStamp(other)];
   return ours !== NO_STAMP && theirs !== NO_STAMP && ours !== theirs;
 }
@@ -94,7 +94,7 @@ export function omissionsOf(manifest: Manifest): string[] {
 /** Backups of earlier releases have no history. */
 function extendsHistory(later: History | undefined, earlier: History | undefined): boolean {
   if (later === undefined || earlier === undefined) return earlier === undefined;
-  const isSame = relate(later, earlier) === "same" && !areStrangers(later, earlier);
+  const isSame = relate(later, earlier) === "same" && !areUnrelated(later, earlier);
   return isSame && endOf(spansOf(later)) >= endOf(earlier.committed);
 }
 

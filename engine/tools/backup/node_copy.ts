@@ -23,7 +23,7 @@ import { refuseMergedFolders } from "./letter_case.ts";
 import type { Checkpoints, LiveNode, Place } from "./live_node.ts";
 import { endOfLog, endOfSegment, nameOf } from "./manifest.ts";
 import type { Manifest, RemoteFront, SavedFile, SavedLog, SavedMetadata, SavedZnodes } from "./manifest.ts";
-import { areStrangers } from "./lineage.ts";
+import { areUnrelated } from "./lineage.ts";
 import type { BackedUpNode } from "./lineage.ts";
 import { readRestoredFrom } from "./restored_from.ts";
 import { beginningOf, withHistory } from "./saved_history.ts";
@@ -143,12 +143,12 @@ export class NodeCopy {
   }
 
   /** A node that has lost its volume comes back under the same IDs if its image or chart fixes them. */
-  async refuseStranger(metadata: SavedMetadata, newest: Manifest): Promise<void> {
+  async refuseUnrelated(metadata: SavedMetadata, newest: Manifest): Promise<void> {
     const isEnsemble = this.node.clusterId === ENSEMBLE_ID;
     const ours = isEnsemble ? await retryUntilConsistent(() => this.#copyZnodes()) : metadata;
     const theirs = isEnsemble ? newest.znodes : newest.metadata;
     if (ours?.history === undefined || theirs === undefined) return;
-    if (!areStrangers(ours.history, await beginningOf(this.#tools, theirs))) return;
+    if (!areUnrelated(ours.history, await beginningOf(this.#tools, theirs))) return;
     throw new UsageError(
       `${this.#tools.repository.name} has the backups of another cluster with this node's IDs. If the node has lost ` +
         "its data, stop it and run `millrace restore` into a new directory. Otherwise give it its own folder",

@@ -114,7 +114,7 @@ export class Repository {
   /** Removes unreferenced chunks. Removes nothing while a manifest is corrupt, because it may yet be recovered. */
   async sweep(): Promise<void> {
     const needed = new Set<string>();
-    await this.#place.settleRemovals(); // R2
+    await this.#place.syncRemovals(); // R2
     for (const id of await this.ids()) {
       const manifest = await this.soundManifest(id);
       if (manifest === null) return;

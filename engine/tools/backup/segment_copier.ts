@@ -78,7 +78,7 @@ export class SegmentCopier {
   /** Returns false if the file and the journal conflict. */
   #addJournaled(file: PinnedFile): boolean {
     const run = this.#journaled.get(file.path);
-    const rest = run?.restBeside(file.read(run.from, run.bytes.length));
+    const rest = run?.restAfter(file.read(run.from, run.bytes.length));
     if (typeof rest === "object") file.overlay = rest;
     return rest !== "conflict";
   }

@@ -103,7 +103,7 @@ class Backup {
     for (const copy of copies) this.#bytesTotal += await copy.survey();
     let last = await this.#copyMetadata();
     const { isMember, metadata } = last[0]!;
-    if (newest !== null) await copies[0]!.refuseStranger(metadata, newest);
+    if (newest !== null) await copies[0]!.refuseUnrelated(metadata, newest);
     await this.#pass();
     let reason = "";
     for (let pass = 0; pass < PASSES_MAX; pass++) {

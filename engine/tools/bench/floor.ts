@@ -1,7 +1,7 @@
 import { ZERO_UUID } from "../../core/base/uuid.ts";
 import { pause } from "../../io/clock.ts";
 import type { ChildProgram, ProcessHost } from "./process_host.ts";
-import { ROOM_BYTES } from "../../io/reactor/send_room.ts";
+import { SEND_BUFFER_BYTES } from "../../io/reactor/send_buffers.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type { EncodedBatch } from "./batch.ts";
 import type { SideFacts } from "./compare.ts";
@@ -95,7 +95,7 @@ async function socketFloor(
   const threads = Math.min(plan.connections, FETCH_THREADS_MAX);
   const stored = [
     "--batch-file", `${dir}/batch`, "--batches", String(storedBatches), "--threads", String(threads),
-    "--send-buffer", String(ROOM_BYTES),
+    "--send-buffer", String(SEND_BUFFER_BYTES),
   ];
   const command = [program, "--dir", dir, ...(plan.kind === "fetch" ? stored : [])];
   const startedAt = clock.monotonicMs();

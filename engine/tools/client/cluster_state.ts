@@ -1,4 +1,4 @@
-/** Gathers the state by which `millrace cluster` and the web UI judge a cluster. */
+/** Gathers the state by which `millrace cluster` and the web UI evaluate a cluster. */
 import type { Cluster } from "../../cluster/client/cluster.ts";
 import { canonicalHost, formatHostAndPort } from "../../core/config/listener.ts";
 import type { Clock } from "../../io/clock.ts";

@@ -175,7 +175,7 @@ export class Operation {
    */
   async call<Result>(
     route: Route,
-    lane: string,
+    channel: string,
     send: (client: Client) => Promise<Result>,
     heldMs = 0,
   ): Promise<Result> {
@@ -197,7 +197,7 @@ export class Operation {
       if (waitedMs > 0 && waitedMs % SUSPECT_MS < TICK_MS) suspect().catch(abandon);
     };
     this.#all.options.cluster
-      .broker(nodeId, lane, route.name)
+      .broker(nodeId, channel, route.name)
       .then((connected) => (isOver || this.#failure !== null ? outcome.promise : send((client = connected))))
       .then(outcome.resolve, outcome.reject);
     try {

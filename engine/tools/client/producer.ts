@@ -18,7 +18,7 @@ import { initProducerIdRequest, initProducerIdResponse } from "../../core/wire/a
 import type { Operation, Route } from "./operations.ts";
 import type { PartitionRoute } from "./routes.ts";
 
-export const WRITE_LANE = "writes";
+export const WRITE_CHANNEL = "writes";
 export const INIT_PRODUCER_ID = { request: initProducerIdRequest, response: initProducerIdResponse };
 
 /** Below the time for which a client waits for a response. */
@@ -154,7 +154,7 @@ export class Producer {
           throw error;
         });
       try {
-        const result = await operation.retry(() => operation.call(route, WRITE_LANE, sendCopy));
+        const result = await operation.retry(() => operation.call(route, WRITE_CHANNEL, sendCopy));
         parts.forEach((part, at) => this.#next.set(part.route, { ...stamps[at]!, sequence: nexts[at]! }));
         return result;
       } catch (error) {

@@ -92,7 +92,7 @@ export class TopicRoutes {
       if (place.id === this.place.id) this.take(place);
       else this.#noteMissing(askedAtMs);
     } catch (error) {
-      if (!isUnanswered(error)) throw error;
+      if (!hadNoResponse(error)) throw error;
       if (error.code === "UNKNOWN_TOPIC_OR_PARTITION") this.#noteMissing(askedAtMs);
     }
     if (this.deletion !== null) throw this.deletion;
@@ -116,7 +116,7 @@ export class CoordinatorRoute implements Route {
 
   renew(): Promise<void> {
     const keepKnown = (error: unknown): void => {
-      if (!isUnanswered(error)) throw error;
+      if (!hadNoResponse(error)) throw error;
     };
     return (this.#renewing ??= this.#find()
       .then((nodeId) => void (this.nodeId = nodeId), keepKnown)
@@ -136,6 +136,6 @@ export function sharedRoute(routes: readonly PartitionRoute[]): Route {
   };
 }
 
-function isUnanswered(error: unknown): error is ConnectionLost | KafkaError {
+function hadNoResponse(error: unknown): error is ConnectionLost | KafkaError {
   return error instanceof ConnectionLost || (error instanceof KafkaError && isRetriable(error.errorCode));
 }

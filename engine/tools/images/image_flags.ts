@@ -7,7 +7,7 @@ import { hasDataHere } from "./host_environment.ts";
 import type { HostEnvironment } from "./host_environment.ts";
 
 const HEALTH_PORT = 9644;
-const PAGE_PORT = 9480;
+const UI_PORT = 9480;
 const STATUS_FLAGS = ["metrics-port", "health-port"];
 
 /** `address` is where the image's ports listen. `isFree` tells whether one of them can be bound. */
@@ -32,8 +32,8 @@ export function withImageFlags(
   if (spare !== undefined && !isTaken(HEALTH_PORT) && isFree(HEALTH_PORT)) {
     flags = flags.with(spare, `${address}:${HEALTH_PORT}`);
   }
-  if (flags.has("from-environment") && !typed.has("page-port") && !isTaken(PAGE_PORT) && isFree(PAGE_PORT)) {
-    flags = flags.with("page-port", `${address}:${PAGE_PORT}`);
+  if (flags.has("from-environment") && !typed.has("page-port") && !isTaken(UI_PORT) && isFree(UI_PORT)) {
+    flags = flags.with("page-port", `${address}:${UI_PORT}`);
   }
   return flags;
 }

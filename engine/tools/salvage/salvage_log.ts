@@ -75,7 +75,7 @@ export function salvageLog(
   replaceDamageNote(disk, dir, { ...note, isEndUnknown, isEndExact: isEndExact && !hasPeers });
   addToSalvageNote(disk, dir, gaps);
   const first = segments[0]?.baseOffset ?? Infinity;
-  // A segment that was cut between two batches stays, but its indexes reach too far.
+  // A segment that was truncated between two batches stays, but its indexes reach too far.
   const from = log.bases.findLast((base) => base <= first) ?? first;
   // Recovery rebuilds a segment without a time index. The other derived files are evidence until the end.
   removeFrom(log, from, names.TIME_INDEX_SUFFIX);

@@ -53,7 +53,7 @@ class Planner {
   readonly #log: StoredLog;
   readonly #durableOffset: number;
   readonly #bases: readonly Offset[];
-  readonly #cut: ReadonlySet<Offset>;
+  readonly #truncated: ReadonlySet<Offset>;
   readonly #markers: LostMarkers;
   /**
    * Abort markers that do not fit their gap, by the offset of their transaction's last batch. Each replaces that batch,
@@ -70,8 +70,10 @@ class Planner {
     this.#displaced = new Map(displaced.map((marker) => [marker.lastBatchOffset, marker]));
     this.#log = log;
     this.#durableOffset = durableOffset;
-    this.#cut = new Set(missingParts(log, { ...log.evidence, durableOffset }).map(({ baseOffset }) => baseOffset));
-    const bases = [...this.#cut.union(new Set(log.bases))].sort((one, other) => one - other);
+    this.#truncated = new Set(
+      missingParts(log, { ...log.evidence, durableOffset }).map(({ baseOffset }) => baseOffset),
+    );
+    const bases = [...this.#truncated.union(new Set(log.bases))].sort((one, other) => one - other);
     this.#bases = bases.length > 0 ? bases : [log.evidence.startOffset as Offset];
     this.#markers = new LostMarkers([...log.bases, ...log.orphans].flatMap((base) => abortedIn(log, base)));
   }
@@ -100,9 +102,9 @@ class Planner {
       kept.reduce((sum, { length }) => sum + length, 0) === sizeBytes;
     const hasRest = this.#endPosition < sizeBytes;
     const upTo = nextBase ?? this.#durableOffset;
-    const isCut = nextBase === undefined || hasRest || this.#cut.has(baseOffset);
+    const isTruncated = nextBase === undefined || hasRest || this.#truncated.has(baseOffset);
     const own = isIntact ? [] : [{ baseOffset, parts }];
-    if (!isCut || this.#endOffset >= upTo) return own;
+    if (!isTruncated || this.#endOffset >= upTo) return own;
     // Segments that are gone without a trace took their transaction indexes along.
     const gap = this.#addGap(upTo, hasRest || orphans.includes(baseOffset));
     const filler = { baseOffset: gap.from as Offset, parts: [gap] };

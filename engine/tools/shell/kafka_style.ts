@@ -20,10 +20,10 @@ export function paddedTable(widths: readonly Width[], given: Rows, separator = "
 }
 
 /** Cells are padded, and each is followed by a tab. */
-export function tabbedTable(head: readonly string[], rows: Rows): string {
+export function tabbedTable(header: readonly string[], rows: Rows): string {
   return paddedTable(
-    head.map(() => ({ least: 0 })),
-    [head, ...rows],
+    header.map(() => ({ least: 0 })),
+    [header, ...rows],
     "\t",
     "\t\n",
   );

@@ -25,7 +25,7 @@ import { requestTurn } from "../../server/kafka/turns.ts";
 
 export async function listAcls(context: RequestContext, query: ApiRequest<"acls">): Promise<ApiResponse<"acls">> {
   requirePermission(context, DESCRIBE_CLUSTER);
-  if (context.rights === null) return { ...pageOf([], 0), hasAuthorizer: false };
+  if (context.permissions === null) return { ...pageOf([], 0), hasAuthorizer: false };
   const words = query.filter.toLowerCase().split(/\s+/);
   const turn = new Turn(context.clock);
   const rows = new Map<string, AclRow>();
@@ -42,9 +42,9 @@ export async function listAcls(context: RequestContext, query: ApiRequest<"acls"
 
 export async function planAcls(context: RequestContext, change: AclChange): Promise<ApiResponse<"planAcls">> {
   requirePermission(context, ALTER_CLUSTER);
-  const { broker, link, peer, rights } = context;
+  const { broker, link, peer, permissions } = context;
   const settings = authorizerSettings(broker.store.config);
-  if (rights === null || settings === null)
+  if (permissions === null || settings === null)
     throw new Refusal("bad", "this broker has no authorizer, so it keeps no ACLs");
   const changed = aclsOf(change);
   const { action } = change;
@@ -55,7 +55,7 @@ export async function planAcls(context: RequestContext, change: AclChange): Prom
   const keys = new Set(changed.map(aclKey));
   const after = [...before.filter((acl) => !keys.has(aclKey(acl))), ...added];
   const plan = { action, changed, before, after };
-  const principal = formatPrincipal(rights.principal);
+  const principal = formatPrincipal(permissions.principal);
   const manages = (acls: readonly Acl[], host: string): boolean =>
     managesAcls(acls, settings, principal, host, allowsCidrAcls(broker.store.image.metadataVersion));
   // The web UI checks the browser's address, and the broker checks that of the web UI.

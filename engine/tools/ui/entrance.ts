@@ -19,7 +19,7 @@ export interface Entrance {
  * If any listener authenticates clients, so does the web UI, since an open listener may be only for other brokers.
  * Logins never use a listener that requires a client certificate, because the web UI does not have the user's.
  */
-export function entranceOf({ listeners, security }: ListenerSettings, pageHost: string): Entrance {
+export function entranceOf({ listeners, security }: ListenerSettings, uiHost: string): Entrance {
   const ways = listeners.map(({ name }) => {
     const { sasl, tls } = security.get(name) ?? { sasl: null, tls: null };
     const offered = tls?.clientAuth === "required" ? [] : (sasl?.mechanisms ?? []);
@@ -30,7 +30,7 @@ export function entranceOf({ listeners, security }: ListenerSettings, pageHost: 
       asks: sasl !== null || (tls !== null && tls.clientAuth !== "none"),
     };
   });
-  if (!ways.some(({ asks }) => asks)) return { ...ways[0]!, entry: "token", isOpen: isLoopback(pageHost) };
+  if (!ways.some(({ asks }) => asks)) return { ...ways[0]!, entry: "token", isOpen: isLoopback(uiHost) };
   const withPasswords = ways.filter(({ mechanisms }) => mechanisms.length > 0);
   const way = withPasswords.find(({ tls }) => tls !== null) ?? withPasswords[0];
   return { ...(way ?? ways[0]!), entry: way === undefined ? "none" : "password", isOpen: false };

@@ -1,11 +1,11 @@
 import { sha256 } from "../../io/crypto/sha256.ts";
 import type { HttpResponse, HttpRequest } from "../../server/net/http.ts";
 import { FILES } from "./browser_sources.mjs";
-import { buildScript } from "./page_script.ts";
+import { buildScript } from "./browser_script.ts";
 import { Refusal } from "./refusal.ts";
 
 /** Serves the static files. The script is bundled once, in memory and off the event loop. */
-export class PageFiles {
+export class UiFiles {
   #script: Promise<string> | null = null;
 
   /** Throws Refusal. */

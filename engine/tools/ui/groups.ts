@@ -71,7 +71,7 @@ export async function findGroups(context: RequestContext, query: ApiRequest<"gro
   }));
   const silent = ids.filter((_, at) => lists[at] === null);
   const unmeasured = topic === null ? 0 : all.filter((group) => of(group).members === null).length;
-  const hasHiddenTopics = hidesTopics(context.rights, context.image);
+  const hasHiddenTopics = hidesTopics(context.permissions, context.image);
   return { ...page, rows, gaps: gapsOf(context, silent, unmeasured), mayHideGroups, hasHiddenTopics };
 }
 
@@ -111,7 +111,7 @@ export async function showGroup(
   return {
     ...view,
     uncounted: Math.max(0, partitions - view.offsets.length),
-    hasHiddenTopics: hidesTopics(context.rights, context.image),
+    hasHiddenTopics: hidesTopics(context.permissions, context.image),
   };
 }
 

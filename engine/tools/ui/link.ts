@@ -28,7 +28,7 @@ export interface LinkedDatabase {
  * Link: one web UI user's connections to the cluster. They are ordinary Kafka client connections, so
  * authentication, ACLs and quotas apply, and partitions led by other brokers are reachable.
  *
- * Owner: Visitors; it can be used again after `close`. Errors: those of `Cluster.connect`.
+ * Owner: UserSessions; it can be used again after `close`. Errors: those of `Cluster.connect`.
  */
 export class Link {
   readonly #broker: Broker;

@@ -60,7 +60,7 @@ export class MessageDecoder {
   }
 
   /** Sends another request to the registry within the same time limit. Returns null if it fails. */
-  async ask<Answer>(request: (client: RegistryClient) => Promise<Answer>): Promise<Answer | null> {
+  async ask<Response>(request: (client: RegistryClient) => Promise<Response>): Promise<Response | null> {
     try {
       return await this.#inTime(request);
     } catch (error) {
@@ -99,7 +99,7 @@ export class MessageDecoder {
     return this.#lookups.get(name)!;
   }
 
-  async #inTime<Answer>(request: (client: RegistryClient) => Promise<Answer>): Promise<Answer> {
+  async #inTime<Response>(request: (client: RegistryClient) => Promise<Response>): Promise<Response> {
     const { clock, registry } = this.#context;
     const giveUp = (): never => {
       if (!this.#isKnownSlow) registry!.slow.untilMs = clock.monotonicMs() + SLOW_MS;

@@ -31,7 +31,7 @@ export function brokersOf({ image, nodeId, peers }: Store): { id: number; isInSe
 
 export async function overview(context: RequestContext, { since }: ApiRequest<"overview">): Promise<Overview> {
   requirePermission(context, DESCRIBE_CLUSTER);
-  const { image, pulse, rights } = context;
+  const { image, pulse, permissions } = context;
   const topics = await visibleTopics(context, "", false);
   const machine = await machineOf(context);
   const storages = machine.flatMap(({ usage }) => usage ?? []);
@@ -39,7 +39,7 @@ export async function overview(context: RequestContext, { since }: ApiRequest<"o
   return {
     topics: topics.length,
     partitions: partitionCountOf(topics),
-    hasHiddenTopics: hidesTopics(rights, image),
+    hasHiddenTopics: hidesTopics(permissions, image),
     nodes: machine.map(({ nodeId }) => nodeId),
     upMs: pulse.host.use().upMs,
     freeBytes: Math.min(...storages.map(({ freeBytes }) => freeBytes)),

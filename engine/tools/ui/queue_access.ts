@@ -17,7 +17,7 @@ const COUNT: readonly Right[] = [
   [READ_TOPIC, "Read on the topic", jobsTopicOf],
   [DESCRIBE_GROUP, "Describe on the group", jobsTopicOf],
 ];
-const RIGHTS = {
+const PERMISSIONS = {
   "count the jobs": COUNT,
   "see the dead jobs": [READ_STATE, [DESCRIBE_TOPIC, "Describe on the topic", jobsTopicOf]],
   "retry the dead jobs": [
@@ -28,14 +28,14 @@ const RIGHTS = {
   ],
 } satisfies Record<string, readonly Right[]>;
 
-export type QueueUse = keyof typeof RIGHTS;
+export type QueueUse = keyof typeof PERMISSIONS;
 
 /** Throws Refusal. Checks permissions first, so an unauthorized user cannot tell whether the queue exists. */
 export async function openQueue(context: RequestContext, name: string, use: QueueUse): Promise<QueueHandle> {
-  const lacking = RIGHTS[use].filter(([need, , nameOf]) => !may(context, need, nameOf(name)));
+  const lacking = PERMISSIONS[use].filter(([need, , nameOf]) => !may(context, need, nameOf(name)));
   if (lacking.length > 0) {
-    const rights = lacking.map(([, wording, nameOf]) => `${wording} ${nameOf(name)}`).join(", ");
-    throw new Refusal("forbidden", `to ${use}, ${context.rights!.principal.name} needs ${rights}`);
+    const permissions = lacking.map(([, wording, nameOf]) => `${wording} ${nameOf(name)}`).join(", ");
+    throw new Refusal("forbidden", `to ${use}, ${context.permissions!.principal.name} needs ${permissions}`);
   }
   const { backend, session } = await context.link.database();
   const exists = [jobsTopicOf(name), stateTopicOf(name)].every((topic) => context.image.topic(topic) !== undefined);

@@ -19,7 +19,7 @@ const COUNT_MS_MAX = 20_000;
 
 /** Counts only the visible rows. */
 export async function listQueues(context: RequestContext, query: ApiRequest<"queues">): Promise<ApiResponse<"queues">> {
-  const { broker, image, rights } = context;
+  const { broker, image, permissions } = context;
   const topics = await topicNamesInOrder(broker, image);
   const filter = query.filter.trim().toLowerCase();
   const all = queuesAmong(topics).filter(
@@ -28,7 +28,7 @@ export async function listQueues(context: RequestContext, query: ApiRequest<"que
   const page = pageOf(all, query.skip);
   const rows = await Promise.all(page.rows.map((queue) => rowOf(context, queue, LISTED_COUNT_MS_MAX)));
   // It does not depend on which queues exist, because that is what the ACLs hide.
-  return { ...page, rows, isFiltered: rights !== null && !rights.isSuperUser };
+  return { ...page, rows, isFiltered: permissions !== null && !permissions.isSuperUser };
 }
 
 export async function describeQueue(

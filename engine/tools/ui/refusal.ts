@@ -2,7 +2,7 @@ import { UsageError } from "../../core/model/errors.ts";
 
 const STATUS = {
   bad: "400 Bad Request",
-  stranger: "401 Unauthorized",
+  unauthenticated: "401 Unauthorized",
   forbidden: "403 Forbidden",
   missing: "404 Not Found",
   conflict: "409 Conflict",

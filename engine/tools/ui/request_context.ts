@@ -1,5 +1,5 @@
 import { needText } from "../../server/security/authorizer.ts";
-import type { Need, Rights } from "../../server/security/authorizer.ts";
+import type { Need, Permissions } from "../../server/security/authorizer.ts";
 import type { Broker } from "../../server/kafka/broker.ts";
 import type { Cluster } from "../../cluster/client/cluster.ts";
 import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
@@ -27,18 +27,18 @@ export interface RequestContext {
    * The user's permissions at the browser's address, or null without an authorizer. The web UI checks ACLs itself,
    * because brokers see only this node's address and reads from `image` bypass them.
    */
-  readonly rights: Rights | null;
+  readonly permissions: Permissions | null;
 }
 
-export function may({ rights }: Pick<RequestContext, "rights">, need: Need, name?: string): boolean {
-  return rights?.has(need, name) ?? true;
+export function may({ permissions }: Pick<RequestContext, "permissions">, need: Need, name?: string): boolean {
+  return permissions?.has(need, name) ?? true;
 }
 
 /** Throws Refusal. */
-export function requirePermission({ rights }: RequestContext, need: Need, name?: string): void {
-  if (rights === null || rights.allow(need, name)) return;
+export function requirePermission({ permissions }: RequestContext, need: Need, name?: string): void {
+  if (permissions === null || permissions.allow(need, name)) return;
   const permission = name === undefined ? needText(need) : `${needText(need)} ${name}`;
-  const what = `${rights.principal.name} is not authorized to do this, which needs ${permission}`;
+  const what = `${permissions.principal.name} is not authorized to do this, which needs ${permission}`;
   throw new Refusal("forbidden", `${what}: see \`millrace acls\``);
 }
 

@@ -1,5 +1,5 @@
 import { within } from "../../io/async/wait.ts";
-import { Permissions } from "../../registry/api/permissions.ts";
+import { RegistryPermissions } from "../../registry/api/permissions.ts";
 import type { RegisteredSchema, RegistryClient } from "../client/registry/registry_client.ts";
 import { RegistryClientError } from "../client/registry/transport.ts";
 import type { ApiRequest, ApiResponse } from "./browser/api.ts";
@@ -96,13 +96,13 @@ export function clientOf({ registry }: RequestContext): RegistryClient {
 
 function clientToRead(context: RequestContext, subject: string): RegistryClient {
   if (maySee(context, subject)) return clientOf(context);
-  const what = `${context.rights?.principal.name} is not authorized to describe the subject ${subject}`;
+  const what = `${context.permissions?.principal.name} is not authorized to describe the subject ${subject}`;
   throw new Refusal("forbidden", `${what}: see \`millrace acls --subject\``);
 }
 
 /** The built-in registry checks for itself. */
-function maySee({ registry, rights }: RequestContext, subject: string): boolean {
-  return registry?.isExternal !== true || new Permissions(rights).may("Describe", subject);
+function maySee({ registry, permissions }: RequestContext, subject: string): boolean {
+  return registry?.isExternal !== true || new RegistryPermissions(permissions).may("Describe", subject);
 }
 
 function unknownDetail(error: unknown): null {

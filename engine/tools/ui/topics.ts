@@ -32,7 +32,7 @@ export async function listTopics(context: RequestContext, query: ApiRequest<"top
   const page = pageOf(await sorted(context.clock, all, query, figureOf), query.skip);
   await measure(context, page.rows);
   const rows = page.rows.map((topic) => rowOf(context, topic));
-  const hasHiddenTopics = hidesTopics(context.rights, context.image);
+  const hasHiddenTopics = hidesTopics(context.permissions, context.image);
   return { ...page, rows, partitions: partitionCountOf(all), hasHiddenTopics };
 }
 
@@ -67,7 +67,7 @@ export async function listLeaders(
     count: partitions.length,
     partitions: partitions.slice(0, PLACEMENTS_MAX).map(placementOf),
   }));
-  return { ...page, rows, hasHiddenTopics: hidesTopics(context.rights, context.image) };
+  return { ...page, rows, hasHiddenTopics: hidesTopics(context.permissions, context.image) };
 }
 
 export function placesOf({ name, partitions }: TopicImage): TopicPartition[] {

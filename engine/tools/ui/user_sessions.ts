@@ -102,7 +102,7 @@ export class UserSessions {
   /** Tries each mechanism, because each has its own credentials and users seldom know which one holds theirs. */
   async #verify(user: string, password: string, mechanisms: readonly MechanismName[]): Promise<LoginSession> {
     const [mechanism, ...others] = mechanisms;
-    const isValid = watchCredential(this.#broker.gates.get(this.#entrance.listener)!, mechanism, user);
+    const isValid = watchCredential(this.#broker.listenerAuth.get(this.#entrance.listener)!, mechanism, user);
     const link = new Link(this.#broker, this.#entrance, { mechanism, password, user });
     try {
       await link.cluster();

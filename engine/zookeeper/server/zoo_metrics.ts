@@ -24,15 +24,15 @@ const HELP: Readonly<Record<string, string>> = {
 };
 
 /** `status` null: the znodes are not served here at the moment. */
-export function addZooMetrics(page: Exposition, status: ServerStatus | null): void {
+export function addZooMetrics(exposition: Exposition, status: ServerStatus | null): void {
   const mode = status?.mode ?? null;
-  page.gauge("millrace_zookeeper_serving", "1 while this server has a leader").add(Number(mode !== null));
+  exposition.gauge("millrace_zookeeper_serving", "1 while this server has a leader").add(Number(mode !== null));
   const isLeader = mode === "leader" || mode === "standalone";
-  page.gauge("millrace_zookeeper_leader", "1 on the leader of the znodes").add(Number(isLeader));
+  exposition.gauge("millrace_zookeeper_leader", "1 on the leader of the znodes").add(Number(isLeader));
   if (status === null) return;
-  page.gauge("millrace_zookeeper_zxid", "The last zxid that this server has applied").add(status.zxid);
+  exposition.gauge("millrace_zookeeper_zxid", "The last zxid that this server has applied").add(status.zxid);
   const values = measures(status);
   for (const [name, help] of Object.entries(HELP)) {
-    if (name in values) page.gauge(name, help).add(Number(values[name]));
+    if (name in values) exposition.gauge(name, help).add(Number(values[name]));
   }
 }

@@ -77,23 +77,23 @@ test(
 test(
   "a directory of another cluster is refused, and both stay as they are",
   async () => {
-    const [here, there, stranger] = [machine(), machine(), machine()];
+    const [here, there, outsider] = [machine(), machine(), machine()];
     await Promise.all([here.start(), there.start()]);
-    await stranger.start(...there.join);
-    await stranger.says("topics --create --topic orders --replica-assignment 2");
-    await stranger.says("produce --topic orders", "mine\n");
-    await stranger.program!.stop();
-    expect(await stranger.refusal(...here.join)).toMatch(
+    await outsider.start(...there.join);
+    await outsider.says("topics --create --topic orders --replica-assignment 2");
+    await outsider.says("produce --topic orders", "mine\n");
+    await outsider.program!.stop();
+    expect(await outsider.refusal(...here.join)).toMatch(
       /^1: .* is of the cluster \S+, and that of \S+ is \S+: name a new/,
     );
     // Another cluster now listens on the address stored in the directory.
     await killAll(here, there);
     await here.start("--controller-port", String(there.port + 1));
-    expect(await stranger.refusal()).toMatch(/^1: .*belongs to another cluster/);
+    expect(await outsider.refusal()).toMatch(/^1: .*belongs to another cluster/);
     expect(await here.says("cluster")).not.toMatch(/^2 /m);
     await killAll(here);
-    await Promise.all([there.start(), stranger.start()]);
-    expect(await stranger.says(ALL)).toBe("mine\n");
+    await Promise.all([there.start(), outsider.start()]);
+    expect(await outsider.says(ALL)).toBe("mine\n");
   },
   TIMEOUT_MS,
 );

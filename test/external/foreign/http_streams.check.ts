@@ -7,7 +7,7 @@ import { pipeline } from "node:stream";
 import { connect } from "../../../engine/embed/index.ts";
 import { USERS } from "../../support/broker/secured.ts";
 import { Nodes } from "../../support/node/nodes.ts";
-import { CHROMIUM, startChromium } from "../../support/page/chromium.ts";
+import { CHROMIUM, startChromium } from "../../support/ui/chromium.ts";
 import { freePort } from "../../support/programs/process.ts";
 import { until } from "../../support/programs/until.ts";
 import { obtainStreamPackages } from "../../support/streams/packages.ts";

@@ -18,7 +18,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { eventually } from "../../support/node/nodes.ts";
 import { SOON, TieredTopic, linesOf } from "../../support/objects/tiered_topic.ts";
-import { Site } from "../../support/page/site.ts";
+import { Site } from "../../support/ui/site.ts";
 import { scrape } from "../../support/scrape.ts";
 import { Program, freePort, freePorts, hasProgram, mustRun, run } from "../../support/programs/process.ts";
 
@@ -118,7 +118,7 @@ test("one file: tiered storage has its thread", async () => {
   expect(node.output).not.toContain("Worker");
 });
 
-test("one file: the page", async () => {
+test("one file: the web UI", async () => {
   const node = await serve("--dir", "page", "--port", 0);
   const site = new Site(node.output);
   expect(await (await fetch(site.url)).text()).toContain("page.js");

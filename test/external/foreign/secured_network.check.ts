@@ -18,10 +18,10 @@ test.skipIf(!CAN_RUN).each([
   ["join-unresolved", "10.9.0.1:9092 10.9.0.1:9192 10.9.0.1:9292\n0\n1\n2\n"],
 ])(
   "%s",
-  async (story, printed) => {
+  async (scenario, printed) => {
     const dir = mkdtempSync(join(tmpdir(), "millrace-secured-"));
     try {
-      const script = ["bash", join(import.meta.dir, "namespaces/secured.sh"), dir, story, process.execPath, MAIN];
+      const script = ["bash", join(import.meta.dir, "namespaces/secured.sh"), dir, scenario, process.execPath, MAIN];
       const { code, stderr, stdout } = await run(["setpriv", "--pdeathsig", "KILL", ...APART, ...script]);
       expect({ code, stdout }, stderr).toEqual({ code: 0, stdout: printed });
     } finally {

@@ -4,12 +4,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startBroker } from "../../../engine/embed/entry.ts";
 import { SECURED } from "../../support/broker/secured.ts";
-import { WITH_TOKENS, overTls, tellTokenStory } from "../../support/broker/token_story.ts";
+import { WITH_TOKENS, overTls, tellTokenScenario } from "../../support/broker/token_scenario.ts";
 
 test("startBroker takes the properties of TLS, logins and ACLs", async () => {
   const dir = mkdtempSync(join(tmpdir(), "millrace-secured-"));
   const broker = await startBroker({ dir, properties: { ...SECURED, ...WITH_TOKENS, "flush.mode": "os" } });
-  await tellTokenStory(overTls(broker.addresses.find(({ listener }) => listener === "BOTH")!.port));
+  await tellTokenScenario(overTls(broker.addresses.find(({ listener }) => listener === "BOTH")!.port));
   await broker.close();
   rmSync(dir, { recursive: true });
 }, 120_000);

@@ -183,7 +183,7 @@ describe("a fetcher over TLS", () => {
     stream.reset();
   });
 
-  test("refuses a stranger with the usual reason", async () => {
+  test("refuses an outsider with the usual reason", async () => {
     using server = serve("stranger", new Uint8Array(0));
     expect(await connectFetcher(server.port).catch(({ message }) => message)).toMatch(/is not trusted/);
   });

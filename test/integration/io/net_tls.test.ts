@@ -53,13 +53,13 @@ const IDLE: SocketHandler = { onData() {}, onWritable() {}, onEnd() {}, onClose(
 const tellSubject = (socket: Socket): SocketHandler => ({
   ...IDLE,
   onData() {
-    const answer = Buffer.from(socket.identity?.subject ?? "nobody");
-    socket.write(answer, 0, answer.length);
+    const response = Buffer.from(socket.identity?.subject ?? "nobody");
+    socket.write(response, 0, response.length);
   },
 });
 
 interface Visit {
-  readonly answer: string;
+  readonly response: string;
   readonly server: string;
   readonly version: string | null;
   readonly isReused: boolean;
@@ -74,7 +74,7 @@ function visit(port: number, options: ConnectionOptions = {}): Promise<Visit> {
   );
   peer.on("data", (bytes) => {
     const server = String(peer.getPeerCertificate().subject?.CN);
-    resolve({ answer: bytes.toString(), server, version: peer.getProtocol(), isReused: peer.isSessionReused() });
+    resolve({ response: bytes.toString(), server, version: peer.getProtocol(), isReused: peer.isSessionReused() });
     peer.destroy();
   });
   peer.on("error", reject);
@@ -173,19 +173,19 @@ describe.each(WAYS)("%s", (title, mode, build) => {
   describe("a client's certificate", () => {
     test("is not asked for by default", async () => {
       const port = listen(tellSubject);
-      expect((await visit(port, shown("client"))).answer).toBe("nobody");
+      expect((await visit(port, shown("client"))).response).toBe("nobody");
     });
 
     test("may be left out where it is requested, and must be good", async () => {
       const port = listen(tellSubject, "requested");
-      expect((await visit(port)).answer).toBe("nobody");
-      expect((await visit(port, shown("client"))).answer).toBe("CN=alice,OU=People,O=Example");
+      expect((await visit(port)).response).toBe("nobody");
+      expect((await visit(port, shown("client"))).response).toBe("CN=alice,OU=People,O=Example");
       await expect(visit(port, shown("stranger"))).rejects.toThrow();
     });
 
     test("is needed where it is required", async () => {
       const port = listen(tellSubject, "required");
-      expect((await visit(port, shown("client"))).answer).toBe("CN=alice,OU=People,O=Example");
+      expect((await visit(port, shown("client"))).response).toBe("CN=alice,OU=People,O=Example");
       await expect(visit(port)).rejects.toThrow();
       await expect(visit(port, shown("stranger"))).rejects.toThrow();
       await expect(visit(port, { ...shown("client"), maxVersion: "TLSv1.2" })).resolves.toMatchObject({
@@ -207,7 +207,7 @@ describe.each(WAYS)("%s", (title, mode, build) => {
       ["JKS", { ...P12, "ssl.keystore.location": certificatePath("server.jks"), "ssl.key.password": "of-the-key" }],
     ])("the CA in a %s key store vouches for no client and no server", async (_, keystore) => {
       const port = listen(tellSubject, "required", identityOf({ ...keystore, ...trusting("stranger") }));
-      expect((await visit(port, shown("stranger"))).answer).toBe("CN=stranger");
+      expect((await visit(port, shown("stranger"))).response).toBe("CN=stranger");
       await expect(visit(port, shown("client"))).rejects.toThrow();
       const open = listen(tellSubject);
       await dial(open, { ...keystore, ...TRUST });
@@ -228,7 +228,7 @@ describe.each(WAYS)("%s", (title, mode, build) => {
       ["client", "client"],
     ])("%s alone is an anchor for %s, and not for its root", async (anchor, peer) => {
       const port = listen(tellSubject, "required", identityOf({ ...SERVER, ...trusting(anchor) }));
-      expect((await visit(port, shown(peer))).answer).toStartWith("CN=");
+      expect((await visit(port, shown(peer))).response).toStartWith("CN=");
       await expect(visit(port, shown("renewed"))).rejects.toThrow();
       const serving = (name: string) =>
         listen(tellSubject, "none", identityOf({ "ssl.keystore.location": certificatePath(name) }));
@@ -281,7 +281,7 @@ describe.each(WAYS)("%s", (title, mode, build) => {
     async (name) => {
       const store = { "ssl.truststore.location": certificatePath(name), "ssl.truststore.password": "secret" };
       const port = listen(tellSubject, "required", identityOf({ ...SERVER, ...store }));
-      expect((await visit(port, shown("client"))).answer).toBe("CN=alice,OU=People,O=Example");
+      expect((await visit(port, shown("client"))).response).toBe("CN=alice,OU=People,O=Example");
       await expect(visit(port, shown("stranger"))).rejects.toThrow();
     },
   );
@@ -291,7 +291,7 @@ describe.each(WAYS)("%s", (title, mode, build) => {
     ["none", "nobody"],
   ] as const)(
     "a client resumes his session after a quiet time, and is still known: certificates %s",
-    async (clientAuth, answer) => {
+    async (clientAuth, response) => {
       let gone = Promise.withResolvers<void>();
       const port = listen(
         (socket) => ({ ...tellSubject(socket), onEnd: () => socket.close(), onClose: () => gone.resolve() }),
@@ -314,7 +314,7 @@ describe.each(WAYS)("%s", (title, mode, build) => {
         });
         await quiet();
         const again = await visit(port, { ...options, session });
-        expect(again).toMatchObject({ answer, isReused: true });
+        expect(again).toMatchObject({ answer: response, isReused: true });
         await quiet();
       }
     },

@@ -15,7 +15,7 @@ import { SECURED, connectAt, credentials } from "../../support/broker/secured.ts
 import { certificateText } from "../../support/certificates.ts";
 import { printed } from "../../support/cli/harness.ts";
 import { identityProvider } from "../../support/identity_provider.ts";
-import { addScramUser } from "../../support/page/scram_user.ts";
+import { addScramUser } from "../../support/ui/scram_user.ts";
 import { until } from "../../support/programs/until.ts";
 import { Rest, avroRecord } from "../../support/registry/rest.ts";
 

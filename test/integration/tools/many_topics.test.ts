@@ -26,7 +26,7 @@ function counterOf(request: string): () => Promise<number> {
   const metrics = NodeMetrics.ofBroker(running.broker, null);
   const pattern = new RegExp(`requests_total\\{.*request="${request}".* (\\d+)$`, "gm");
   return async () => {
-    const lines = Buffer.concat(await metrics.page())
+    const lines = Buffer.concat(await metrics.text())
       .toString()
       .matchAll(pattern);
     return lines.reduce((sum, [, count]) => sum + Number(count), 0);

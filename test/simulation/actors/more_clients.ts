@@ -10,7 +10,7 @@ import { Purger } from "./purger.ts";
 import { Renewer } from "./renewer.ts";
 import { ShareReader } from "./share_reader.ts";
 
-export interface StoryClient {
+export interface ScenarioClient {
   readonly name: string;
   readonly act: (chance: Chance) => Promise<void>;
   /** Whether the client continues after the run has reached its operation count. */
@@ -36,7 +36,7 @@ export interface MoreClientsOptions {
   readonly tell: (line: string) => void;
 }
 
-export function moreClients(options: MoreClientsOptions): StoryClient[] {
+export function moreClients(options: MoreClientsOptions): ScenarioClient[] {
   const { caller, filled, hasShareGroups, isOver, nodes, replicasMin, restart, tell } = options;
   const housekeepers = (["delete", "compact"] as const).map((policy) => {
     const name = `${policy} keeper`;

@@ -76,7 +76,7 @@ export class Renewer {
     const response = await this.#askLeader((host) => this.#caller.ask(host, PRODUCE, body));
     const { baseOffset, errorCode } = response?.responses[0]!.partitionResponses[0] ?? NOTHING;
     if (errorCode === ErrorCode.NONE) acknowledged.set(baseOffset, value);
-    else if (errorCode !== NOTHING.errorCode) this.#judgeError(errorCode);
+    else if (errorCode !== NOTHING.errorCode) this.#checkError(errorCode);
   }
 
   /** Checks that the topic has every acknowledged record, and none from an earlier incarnation. */
@@ -88,7 +88,7 @@ export class Renewer {
       const response = await this.#askLeader((host) => this.#caller.ask(host, FETCH, body));
       const found = response?.responses[0]?.partitions[0];
       if (found === undefined || found.errorCode !== ErrorCode.NONE) {
-        if (found !== undefined) this.#judgeError(found.errorCode);
+        if (found !== undefined) this.#checkError(found.errorCode);
         await this.#caller.pause();
         continue;
       }
@@ -103,7 +103,7 @@ export class Renewer {
     }
   }
 
-  #judgeError(errorCode: number): void {
+  #checkError(errorCode: number): void {
     this.#caller.forgetLeader(NAME, 0);
     if (COME_AGAIN.has(errorCode) || errorCode === ErrorCode.UNKNOWN_TOPIC_ID) return;
     throw new Violation(`the topic that is made anew answers ${errorName(errorCode as ErrorCode)}`);

@@ -36,7 +36,7 @@ async function fill(opened: OpenedDirectory, log: Log, epoch: number): Promise<v
 type How = "anew" | "cut";
 
 /** Fills a log, truncates or restarts it, and fills it again. `tell` receives the log after each fill. */
-async function story(
+async function scenario(
   disk: Disk,
   how: How,
   config: Partial<LogConfig>,
@@ -66,7 +66,7 @@ test.each([
   async (how, flushMode) => {
     const config = { ...SMALL, flushMode };
     const histories: string[][] = [];
-    await story(formattedDisk(), how, config, (_, log) =>
+    await scenario(formattedDisk(), how, config, (_, log) =>
       histories.push(readBatches(log, log.logEndOffset).map(textOf)),
     );
     const kept = how === "cut" ? histories[0]!.filter((each, index) => each === histories[1]![index]) : [];
@@ -75,7 +75,7 @@ test.each([
       makeModel: () => ({ settled: [] }),
       copyModel: ({ settled }) => ({ settled }),
       workload: (disk, model) =>
-        story(disk, how, config, (step) => {
+        scenario(disk, how, config, (step) => {
           if (step === "filled") model.settled = kept; // the recovery point says that it is on the device
           else if (flushMode === "commit") model.settled = histories[1]!;
         }),

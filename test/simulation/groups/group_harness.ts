@@ -6,8 +6,8 @@ import { History } from "../history.ts";
 import { GROUP_PROPERTIES } from "./member.ts";
 import type { Assignment } from "./member.ts";
 import type { Task } from "./processors.ts";
-import { StoryGroup } from "./story_group.ts";
-import type { GroupProtocol } from "./story_group.ts";
+import { ScenarioGroup } from "./scenario_group.ts";
+import type { GroupProtocol } from "./scenario_group.ts";
 import { OUTPUT_TOPIC, TransformOutput } from "./transform_output.ts";
 
 const PARTITIONS = [0, 1, 2];
@@ -18,7 +18,7 @@ const PROPERTIES = {
 };
 
 export class GroupHarness extends ClusterHarness {
-  readonly group: StoryGroup;
+  readonly group: ScenarioGroup;
   readonly #output = new TransformOutput();
 
   constructor(protocol: GroupProtocol, commits: "plain" | "transactional") {
@@ -29,7 +29,7 @@ export class GroupHarness extends ClusterHarness {
     );
     this.createTopic(OUTPUT_TOPIC, [[1, 2, 3]]);
     for (const partition of PARTITIONS) this.produce(TOPIC, "input", partition);
-    this.group = new StoryGroup({
+    this.group = new ScenarioGroup({
       protocol,
       partitions: PARTITIONS,
       history: new History(),

@@ -1,7 +1,7 @@
 /** Reproduces the known group bugs step by step. Each violates an invariant that simulation runs also check. */
 import { Chance } from "../../support/chance.ts";
 import { GroupHarness } from "./group_harness.ts";
-import type { GroupProtocol } from "./story_group.ts";
+import type { GroupProtocol } from "./scenario_group.ts";
 
 /** The first member stalls until a second one has its partition, and then commits it. */
 function commitAfterStall(protocol: GroupProtocol): void {

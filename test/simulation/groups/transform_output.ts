@@ -36,7 +36,7 @@ export class TransformOutput {
   check({ image, nodes }: WholeCluster, offsets: readonly number[]): void {
     const { leader } = image.topic(OUTPUT_TOPIC)!.partitions[0]!;
     const records = committedRecords(nodes[leader - 1]!.store!.partitions.find(OUTPUT_TOPIC, 0)!);
-    this.history.judge([records]);
+    this.history.check([records]);
     const ranges = records.map(({ value }) => this.#ranges.get(value)!);
     for (const [partition, offset] of offsets.entries()) {
       const committed = ranges.filter((range) => range.partition === partition);

@@ -56,7 +56,7 @@ export class KeyHistory {
   }
 
   /** `log` has each partition's records in order. Throws Violation. */
-  judge(log: readonly Version[]): void {
+  check(log: readonly Version[]): void {
     const [byKey, byWrite] = [Map.groupBy(log, ({ key }) => key), Map.groupBy(log, ({ write }) => write)];
     const versionsOf = (key: string): readonly Version[] => byKey.get(key) ?? [];
     for (const write of this.writes) checkOutcome(write, byWrite.get(write.id) ?? []);

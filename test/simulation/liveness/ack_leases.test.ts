@@ -34,9 +34,9 @@ function delayFollowers(ward: Ward, leader: WholeNode, ms: number): void {
 /** For this long the broker hears nothing from the controllers, and so goes on leading after a handover. */
 function delayMetadata(ward: Ward, leader: WholeNode, ms: number): void {
   const { network, time } = ward.world;
-  for (const { seat } of ward.cluster.controllers) {
-    network.cut(seat.controllerHost!, leader.name);
-    time.after(ms, () => network.mend(seat.controllerHost!, leader.name));
+  for (const { identity } of ward.cluster.controllers) {
+    network.cut(identity.controllerHost!, leader.name);
+    time.after(ms, () => network.mend(identity.controllerHost!, leader.name));
   }
 }
 

@@ -135,7 +135,7 @@ export const AILMENTS: Readonly<Record<string, Ailment>> = {
     isOnController: true,
     prepare: (ward, victim) => {
       const { cluster, world } = ward;
-      const server = `${victim.seat.controllerHost}:9093`;
+      const server = `${victim.identity.controllerHost}:9093`;
       const joined = ward.node(5);
       world.wait(joined.stop());
       cluster.reconfigure(joined, { "controller.quorum.voters": "", "controller.quorum.bootstrap.servers": server });

@@ -228,7 +228,7 @@ test("the sick broker's problems, every broker's metrics and the cluster's risks
   const problemsOf = ({ store }: typeof victim) => store!.problems.list(9).problems;
   expect(problemsOf(victim)).toMatchObject([{ kind: "broker_sick", reason: expect.stringContaining("its fsyncs") }]);
   expect(problemsOf(other)).toEqual([]);
-  const page = ward.world.wait(NodeMetrics.ofBroker(other.broker!, null, undefined, other.member).page());
+  const page = ward.world.wait(NodeMetrics.ofBroker(other.broker!, null, undefined, other.member).text());
   expect(Buffer.concat(page).toString()).toContain(`millrace_sick_broker{broker="${victim.id}",symptom="slow_disk"} 1`);
   const client = ward.world.connect(other.name);
   const { leaderId, sickBrokers = [] } = ward.world.wait(describeVoters({ any: client.call.bind(client) }));

@@ -61,7 +61,7 @@ test("with acks=1, a leader on a weak volume hands over and loses nothing, and t
     { kind: "broker_sick", reason: expect.stringContaining("its volume is at its limit") },
   ]);
   const other = ward.cluster.nodes.find((node) => node !== victim)!;
-  const page = ward.world.wait(NodeMetrics.ofBroker(other.broker!, null, undefined, other.member).page());
+  const page = ward.world.wait(NodeMetrics.ofBroker(other.broker!, null, undefined, other.member).text());
   expect(Buffer.concat(page).toString()).toContain(`sick_broker{broker="${victim.id}",symptom="weak_volume"} 1`);
   expect(ward.lostValues()).toEqual([]);
 }, 120_000);

@@ -118,7 +118,7 @@ describe.each([
         original.writeFor(LONG_MS);
         expect(original.placeOf(node)).toEqual(before);
         expect(copy.store).toBeNull();
-        if (node.seat.controllerHost !== null) expect(copy.exits[0]).toContain(`node ${node.id} already runs at c`);
+        if (node.identity.controllerHost !== null) expect(copy.exits[0]).toContain(`node ${node.id} already runs at c`);
         expect(readValues(original.log)).toEqual(original.values);
       },
       TIMEOUT_MS,
@@ -247,12 +247,12 @@ test(
     original.writeFor(LONG_MS);
     copy.retire();
 
-    const stranger = Double.stranger(cluster, node.id);
-    void stranger.start();
-    original.until(() => stranger.isRunning || stranger.exits.length > 0);
-    expect(stranger.exits).toEqual([]);
+    const outsider = Double.outsider(cluster, node.id);
+    void outsider.start();
+    original.until(() => outsider.isRunning || outsider.exits.length > 0);
+    expect(outsider.exits).toEqual([]);
     original.writeFor(LONG_MS);
-    expect(await refusal(backUp(stranger))).toContain("has the backups of another cluster with this node's IDs");
+    expect(await refusal(backUp(outsider))).toContain("has the backups of another cluster with this node's IDs");
 
     expect([...world.bucket.objects.keys()]).toEqual(expect.arrayContaining(objects));
     original.until(() => original.log.tiering.copiedUpTo >= original.log.activeBaseOffset);

@@ -5,8 +5,8 @@ import type { WholeNode } from "../whole_node.ts";
 
 const SOON_MS = 10_000;
 
-function addressOf({ seat }: WholeNode): string {
-  return `${seat.controllerHost}:9093`;
+function addressOf({ identity }: WholeNode): string {
+  return `${identity.controllerHost}:9093`;
 }
 
 function configure({ cluster }: WholeHarness, server: string): void {
@@ -64,8 +64,8 @@ test("a running broker outlasts another cluster's controller at its configured a
   const harness = started(true);
   const { cluster, world } = harness;
   const dead = cluster.active!;
-  const stranger = cluster.controllers.find((node) => node !== dead)!;
-  const { requests } = stranger.quorum!;
+  const outsider = cluster.controllers.find((node) => node !== dead)!;
+  const { requests } = outsider.quorum!;
   const fetch = requests.fetch.bind(requests);
   let refusals = 0;
   // Only the broker's probes come without a replica ID and a question.
@@ -74,7 +74,7 @@ test("a running broker outlasts another cluster's controller at its configured a
     if (isProbe) refusals++;
     return fetch(isProbe ? { ...request, clusterId: "other" } : request, version);
   });
-  world.network.misdirect(dead.seat.controllerHost!, stranger.seat.controllerHost!, ["n1"]);
+  world.network.misdirect(dead.identity.controllerHost!, outsider.identity.controllerHost!, ["n1"]);
   dead.kill();
   expectFollowing(harness, dead);
   expect(refusals).toBe(2);

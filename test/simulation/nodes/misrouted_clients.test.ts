@@ -35,5 +35,5 @@ test("a broker compares both IDs with its own, and a controller only checks that
     "REBOOTSTRAP_REQUIRED",
     "REBOOTSTRAP_REQUIRED",
   ]);
-  expect(codesOf(controller.seat.controllerHost!, 9093, controller.id)).toEqual([...common, "NONE", "NONE"]);
+  expect(codesOf(controller.identity.controllerHost!, 9093, controller.id)).toEqual([...common, "NONE", "NONE"]);
 });

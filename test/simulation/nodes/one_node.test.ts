@@ -10,7 +10,7 @@ import { World } from "../world.ts";
 const NAME = { name: "t", topic: "t" };
 
 /** Returns a timestamped trace of the run. */
-function story(seed: number): string[] {
+function scenario(seed: number): string[] {
   const world = new World(seed);
   const lines: string[] = [];
   const tell = (what: string) => void lines.push(`${world.time.nowMs.toFixed(4)} ${what}`);
@@ -66,9 +66,9 @@ function story(seed: number): string[] {
   return lines;
 }
 
-test("the same seed tells the same story, another one another", () => {
-  const first = story(1);
+test("the same seed tells the same scenario, another one another", () => {
+  const first = scenario(1);
   expect(first.filter((line) => line.includes("produced 0")).length).toBe(20);
-  expect(story(1)).toEqual(first);
-  expect(story(2)).not.toEqual(first);
+  expect(scenario(1)).toEqual(first);
+  expect(scenario(2)).not.toEqual(first);
 });

@@ -91,7 +91,7 @@ test("each batch of a request gets its own verdict, also behind batches that are
 test.each([true, false])("a batch that is damaged on its way to a follower is not stored; streams: %p", (streams) => {
   const { harness, send, valuesAt } = started(1, streams);
   let damagedFrames = 0;
-  harness.world.network.onAnswer = (to, _, bytes) => {
+  harness.world.network.onResponse = (to, _, bytes) => {
     const at = Buffer.from(bytes).indexOf("v".repeat(100));
     if (to === "n2" && at >= 0 && damagedFrames++ === 0) bytes[at]! ^= 1;
   };
@@ -112,7 +112,7 @@ test("a follower that catches up has each fetched batch verified on a thread, an
   }
   let [copies, scans] = [0, 0];
   using _ = watchProbes((name) => void (name === "fetch response is verified on a thread" && scans++));
-  harness.world.network.onAnswer = (to, _from, bytes) => {
+  harness.world.network.onResponse = (to, _from, bytes) => {
     const at = Buffer.from(bytes).indexOf("c1".repeat(100));
     if (to === "n2" && at >= 0 && copies++ === 0) bytes[at]! ^= 1;
   };

@@ -26,8 +26,8 @@ test.each(["controller", "broker", "combined node"])("a %s that reaches the wron
   const { cluster, world } = harness;
   const [other, voter] = followersOf(harness);
   const [node, leader] = [kind === "broker" ? cluster.nodes[0]! : voter!, cluster.active!];
-  const [name, host] = [leader.seat.controllerHost!, node.hosts.at(-1)!];
-  world.network.misdirect(name, other!.seat.controllerHost!, [host]);
+  const [name, host] = [leader.identity.controllerHost!, node.hosts.at(-1)!];
+  world.network.misdirect(name, other!.identity.controllerHost!, [host]);
   world.network.resetConnections(host, name);
   world.time.advance(SOON_MS);
   expect(reasonsOf(node)).toEqual([]);

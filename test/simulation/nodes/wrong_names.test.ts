@@ -9,7 +9,7 @@ import { ClusterHarness } from "../cluster_harness.ts";
 import { WholeHarness } from "../whole_harness.ts";
 import { World } from "../world.ts";
 import { SERVERS } from "../zookeeper/zoo_actor.ts";
-import { ZooMachine } from "../zookeeper/zoo_story.ts";
+import { ZooMachine } from "../zookeeper/zoo_scenario.ts";
 
 const MARKERS = { request: writeTxnMarkersRequest, response: writeTxnMarkersResponse };
 const WRONG_MS = 3_000;
@@ -50,8 +50,8 @@ test.each([
   harness.until(() => cluster.whatIsMissing() === "");
   const leader = cluster.active!;
   const [other, voter] = cluster.controllers.filter((node) => node !== leader);
-  const [node, name] = [kind === "broker" ? cluster.nodes[0]! : voter!, leader.seat.controllerHost!];
-  world.network.misdirect(name, other!.seat.controllerHost!, node.hosts);
+  const [node, name] = [kind === "broker" ? cluster.nodes[0]! : voter!, leader.identity.controllerHost!];
+  world.network.misdirect(name, other!.identity.controllerHost!, node.hosts);
   for (const host of node.hosts) world.network.resetConnections(host, name);
   world.time.advance(WRONG_MS);
   world.network.correctName(name);
@@ -67,8 +67,8 @@ test("the active controller's own broker does not stay with another controller",
   const harness = new WholeHarness();
   const { cluster, world } = harness;
   const leader = cluster.active!;
-  const [name, other] = [leader.seat.controllerHost!, cluster.controllers.find((node) => node !== leader)!];
-  world.network.misdirect(name, other.seat.controllerHost!, leader.hosts);
+  const [name, other] = [leader.identity.controllerHost!, cluster.controllers.find((node) => node !== leader)!];
+  world.network.misdirect(name, other.identity.controllerHost!, leader.hosts);
   expect(() => world.wait(leader.controller!.connectLeader())).toThrow(`is not node ${leader.id}`);
 });
 

@@ -1,17 +1,17 @@
 /** bun test/simulation/operator/run.ts [FIRST_SEED] [COUNT]: a single seed also prints what happens. */
-import { OperatorStory } from "./operator_story.ts";
+import { OperatorScenario } from "./operator_scenario.ts";
 
 const [first = 1, count = 1] = process.argv.slice(2).map(Number);
 let failures = 0;
 for (let seed = first; seed < first + count; seed++) {
-  const story = new OperatorStory(seed);
+  const scenario = new OperatorScenario(seed);
   try {
-    story.run();
+    scenario.run();
   } catch (error) {
     failures++;
-    console.log(`seed ${seed} (${story.site.kind}):`, count === 1 ? error : String(error));
+    console.log(`seed ${seed} (${scenario.site.kind}):`, count === 1 ? error : String(error));
   }
-  if (count === 1) console.log(story.site.lines.join("\n"));
+  if (count === 1) console.log(scenario.site.lines.join("\n"));
   if ((seed - first + 1) % 500 === 0) console.log(`${seed - first + 1} of ${count} seeds`);
   await Bun.sleep(0); // lets the runtime report unhandled rejections
 }

@@ -6,11 +6,11 @@ const { values } = parseArgs({
   options: { first: { type: "string" }, seeds: { type: "string" }, size: { type: "string" }, bug: { type: "string" } },
 });
 if (values.bug !== undefined) plant(values.bug);
-const { quorumStory } = await import("./quorum_story.ts");
+const { quorumScenario } = await import("./quorum_scenario.ts");
 const first = Number(values.first ?? 1);
 const sum = { seeds: 0, acknowledged: 0, leaders: 0, changes: 0, failure: null as string | null };
 for (let seed = first; seed < first + Number(values.seeds ?? 100) && sum.failure === null; seed++) {
-  const { acknowledged, changes, failure, leaders } = quorumStory({
+  const { acknowledged, changes, failure, leaders } = quorumScenario({
     seed,
     size: Number(values.size ?? 3),
     seconds: 30,

@@ -267,7 +267,7 @@ class Connection implements SocketHandler {
     for (let frame = this.#splitter.next(); frame !== null; frame = this.#splitter.next()) {
       const joined = joinFrame(frame);
       this.#last = this.#last.then(() =>
-        this.#answer(new Reader(joined.bytes, joined.start, joined.end, HEAP_BYTES_MAX)),
+        this.#serve(new Reader(joined.bytes, joined.start, joined.end, HEAP_BYTES_MAX)),
       );
     }
   }
@@ -284,18 +284,18 @@ class Connection implements SocketHandler {
 
   onClose(): void {}
 
-  async #answer(reader: Reader): Promise<void> {
+  async #serve(reader: Reader): Promise<void> {
     const start = reader.at;
     const { correlationId, requestApiKey, requestApiVersion: version } = decodeFrom(requestHeader, 1, reader);
     const api = findApi(requestApiKey)!;
     reader.at = start;
     decodeFrom(requestHeader, requestHeaderVersion(api, version), reader);
     const request = decodeFrom(api.request, version, reader);
-    const answer = await this.#respond(requestApiKey, request as never, version);
+    const response = await this.#respond(requestApiKey, request as never, version);
     const writer = new Writer();
     writer.beginFrame();
     encodeInto(writer, responseHeader, responseHeaderVersion(api, version), { correlationId });
-    encodeInto(writer, api.response, version, { throttleTimeMs: 0, ...answer });
+    encodeInto(writer, api.response, version, { throttleTimeMs: 0, ...response });
     writer.endFrame();
     this.#send(writer.take());
   }

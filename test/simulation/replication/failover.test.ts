@@ -63,7 +63,7 @@ test("a firewall refuses for a node that lives: its last replica leads on, and t
   } = clusterWith("standby", "leads");
   const before = stateOf("lone");
   network.refuse(victim.name, AT_ONCE_MS);
-  network.resetConnections(victim.name, cluster.active!.seat.controllerHost!);
+  network.resetConnections(victim.name, cluster.active!.identity.controllerHost!);
   harness.until(() => stateOf(TOPIC).leader !== victim.id);
   harness.until(() => stateOf(TOPIC).isr.includes(victim.id));
   produce("second");
@@ -94,7 +94,7 @@ test("by heartbeats alone, that takes less than a session, the election included
 test("nobody was active for longer than a session: the broker beside the last controller has time to be heard", () => {
   const { caller, cluster, harness, others, stateOf, victim, world } = clusterWith("active", "leads");
   const before = stateOf("lone");
-  const hosts = [victim, ...others].map(({ seat }) => seat.controllerHost!);
+  const hosts = [victim, ...others].map(({ identity }) => identity.controllerHost!);
   for (const from of hosts) for (const to of hosts) if (from !== to) world.network.cut(from, to);
   world.wait(caller.pause(2 * SESSION_MS));
   world.network.mend(hosts[1]!, hosts[2]!);

@@ -19,7 +19,7 @@ function cluster(): ClusterHarness {
 
 test.each([false, true])("writes do not examine idle partitions (during a failover: %p)", (failsOver) => {
   const harness = cluster();
-  using examined = spyOn(Follower.prototype, "unsettled");
+  using examined = spyOn(Follower.prototype, "pendingWrites");
   if (failsOver) {
     harness.node(1).kill();
     harness.untilIsr("t", [2, 3]);

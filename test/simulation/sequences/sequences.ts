@@ -17,7 +17,7 @@ import { OPERATION_SEQUENCES } from "./operation_sequences.ts";
 import { RECOVERY_SEQUENCES } from "./recovery_sequences.ts";
 import { REGISTRY_SEQUENCES } from "./registry_sequences.ts";
 import { KNOWN_BUGS } from "../known_bugs.ts";
-import { runLiveness } from "../liveness/liveness_story.ts";
+import { runLiveness } from "../liveness/liveness_scenario.ts";
 import { WholeHarness } from "../whole_harness.ts";
 import { STREAM_SEQUENCES } from "./stream_sequences.ts";
 import { WRONG_PEER_SEQUENCES } from "./wrong_peer_sequences.ts";
@@ -248,7 +248,7 @@ const SEQUENCES: Readonly<Record<string, (harness: ClusterHarness) => void>> = {
   "kafka-18723": (harness) => {
     const { network } = harness.world;
     sendLaterEpoch(network, "n3");
-    while (network.onAnswer !== null) {
+    while (network.onResponse !== null) {
       let errorCode: number | null = null;
       void send(harness, "all", -1).then((code) => (errorCode = code));
       // Checked at every step, because a follower that accepted the batch truncates it at its next fetch.

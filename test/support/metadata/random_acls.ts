@@ -68,7 +68,7 @@ export function randomQuestion(chance: Chance): Question {
 const IMPLIED: Readonly<Record<number, readonly number[]>> = { 8: [8, 3, 4, 6, 7], 10: [10, 11] };
 
 /** Authorizes one operation by a linear scan of the ACLs. */
-export function judge(acls: readonly Acl[], asked: Question, isAllowedWithoutAcl = false): boolean {
+export function decide(acls: readonly Acl[], asked: Question, isAllowedWithoutAcl = false): boolean {
   const about = acls.filter(
     ({ patternType, resourceName, resourceType }) =>
       resourceType === asked.resourceType &&
@@ -91,8 +91,8 @@ export function judge(acls: readonly Acl[], asked: Question, isAllowedWithoutAcl
 }
 
 /** Whether the principal may perform the operation on any resource of the type, by Kafka's algorithm (KIP-679). */
-export function judgeAny(acls: readonly Acl[], asked: Question): boolean {
-  if (judge(acls, { ...asked, name: "hardcode" })) return true;
+export function decideAny(acls: readonly Acl[], asked: Question): boolean {
+  if (decide(acls, { ...asked, name: "hardcode" })) return true;
   const own = acls.filter(
     ({ host, operation, principal, resourceType }) =>
       resourceType === asked.resourceType &&

@@ -176,13 +176,13 @@ export async function ask<Q extends Fields, S extends Fields>(
 /** Polls until the response satisfies `isWanted`. Also retries after errors. */
 export async function eventually<Response>(
   ask: () => Promise<Response>,
-  isWanted: (answer: Response) => boolean = () => true,
+  isWanted: (response: Response) => boolean = () => true,
 ): Promise<Response> {
   const deadline = performance.now() + READY_MS_MAX;
   for (;;) {
-    const answer = await ask().catch((error: Error) => error);
-    if (!(answer instanceof Error) && isWanted(answer)) return answer;
-    if (performance.now() > deadline) throw new Error(`never as wanted: ${Bun.inspect(answer)}`);
+    const response = await ask().catch((error: Error) => error);
+    if (!(response instanceof Error) && isWanted(response)) return response;
+    if (performance.now() > deadline) throw new Error(`never as wanted: ${Bun.inspect(response)}`);
     await Bun.sleep(LOOK_MS);
   }
 }

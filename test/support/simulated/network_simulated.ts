@@ -60,7 +60,7 @@ function isCut(from: HostState, to: HostState): boolean {
 /**
  * Simulates hosts and the network between them. Delivery is ordered within a stream, but not across streams.
  *
- *   host a -- lane --> host b      each direction of a connection is a lane
+ *   host a -- pipe --> host b      each direction of a connection is a pipe
  *
  * Faults:
  *  - `cut(a, b)`: blocks traffic from a to b, while b may still reach a. As in TCP, no data is lost:
@@ -93,7 +93,7 @@ export class SimulatedNetwork {
   /** New connections reuse their receive buffers, as the reactor does. */
   reusesBuffers = false;
   /** May modify a server's bytes just before the client receives them. */
-  onAnswer: ((to: string, port: number, bytes: Uint8Array) => void) | null = null;
+  onResponse: ((to: string, port: number, bytes: Uint8Array) => void) | null = null;
 
   constructor(time: SimulatedTime, random: Random, settings = CALM_NETWORK) {
     this.time = time;
@@ -274,7 +274,7 @@ interface Ends {
 }
 
 /** One direction of a connection. */
-class Lane {
+class Pipe {
   readonly #network: SimulatedNetwork;
   readonly #from: HostState;
   readonly #to: HostState;
@@ -353,7 +353,7 @@ class Lane {
 
   #plan(): void {
     const { time } = this.#network;
-    // Arrival times never decrease, so that the lane delivers in order.
+    // Arrival times never decrease, so that the pipe delivers in order.
     this.#lastMs = Math.max(this.#lastMs, time.nowMs + this.#network.latencyMs() + this.#extraMs());
     time.after(this.#lastMs - time.nowMs, () => this.#arrive());
   }
@@ -394,20 +394,20 @@ class Connection {
   readonly stream: SimulatedStream;
   readonly #network: SimulatedNetwork;
   readonly #ends: Ends;
-  readonly #up: Lane;
-  readonly #down: Lane;
+  readonly #up: Pipe;
+  readonly #down: Pipe;
 
   constructor(network: SimulatedNetwork, ends: Ends) {
     this.#network = network;
     this.#ends = ends;
     const { client, events, server } = ends;
-    this.#up = new Lane(network, client, server, (item) => {
-      if (this.socket.isForgotten) this.#answerReset(this.#down, item);
+    this.#up = new Pipe(network, client, server, (item) => {
+      if (this.socket.isForgotten) this.#respondToReset(this.#down, item);
       else this.socket.received(item);
     });
-    this.#down = new Lane(network, server, client, (item) => {
-      if (item instanceof Uint8Array) network.onAnswer?.(client, ends.port, item);
-      if (this.stream.isForgotten) this.#answerReset(this.#up, item);
+    this.#down = new Pipe(network, server, client, (item) => {
+      if (item instanceof Uint8Array) network.onResponse?.(client, ends.port, item);
+      if (this.stream.isForgotten) this.#respondToReset(this.#up, item);
       else this.stream.received(item);
       this.socket.hasRoom();
     });
@@ -472,23 +472,23 @@ class Connection {
     if (!this.socket.isOpen && !this.stream.isOpen) this.#network.closed(this);
   }
 
-  #answerReset(lane: Lane, item: Item): void {
-    if (item !== "reset") lane.send("reset");
+  #respondToReset(pipe: Pipe, item: Item): void {
+    if (item !== "reset") pipe.send("reset");
   }
 }
 
 /** The client end of a connection. */
 class SimulatedStream implements TcpStream {
   readonly #connection: Connection;
-  readonly #lane: Lane;
+  readonly #pipe: Pipe;
   readonly #events: TcpEvents;
   isOpen = true;
   /** Whether the owning process is dead, so that no more events fire. */
   isForgotten = false;
 
-  constructor(connection: Connection, lane: Lane, events: TcpEvents) {
+  constructor(connection: Connection, pipe: Pipe, events: TcpEvents) {
     this.#connection = connection;
-    this.#lane = lane;
+    this.#pipe = pipe;
     this.#events = events;
   }
 
@@ -506,13 +506,13 @@ class SimulatedStream implements TcpStream {
 
   close(): void {
     if (!this.isOpen) return;
-    this.#lane.send("end");
+    this.#pipe.send("end");
     this.#ended(null);
   }
 
   reset(): void {
     if (!this.isOpen) return;
-    this.#lane.abort();
+    this.#pipe.abort();
     this.#ended(null);
   }
 
@@ -548,7 +548,7 @@ class SimulatedServerSocket implements Socket {
   handler: SocketHandler | null = null;
   loans: Loans | null = null;
   readonly #connection: Connection;
-  readonly #lane: Lane;
+  readonly #pipe: Pipe;
   readonly #capacityBytes: number;
   readonly #received: Item[] = [];
   isOpen = true;
@@ -559,9 +559,9 @@ class SimulatedServerSocket implements Socket {
   #hasEnded = false;
   #hasPeerEnded = false;
 
-  constructor(connection: Connection, lane: Lane, capacityBytes: number, ends: Ends) {
+  constructor(connection: Connection, pipe: Pipe, capacityBytes: number, ends: Ends) {
     this.#connection = connection;
-    this.#lane = lane;
+    this.#pipe = pipe;
     this.#capacityBytes = capacityBytes;
     this.localAddress = ends.server;
     this.localPort = ends.port;
@@ -572,8 +572,8 @@ class SimulatedServerSocket implements Socket {
   write(bytes: Uint8Array, start: number, end: number): number {
     if (!this.isOpen || this.#hasEnded) return SOCKET_CLOSED;
     assert(!this.#isFull, "a write before the socket had room again");
-    const taken = Math.max(0, Math.min(end - start, this.#capacityBytes - this.#lane.pendingBytes));
-    if (taken > 0) this.#lane.send(bytes.slice(start, start + taken));
+    const taken = Math.max(0, Math.min(end - start, this.#capacityBytes - this.#pipe.pendingBytes));
+    if (taken > 0) this.#pipe.send(bytes.slice(start, start + taken));
     this.#isFull = taken < end - start;
     return taken;
   }
@@ -609,13 +609,13 @@ class SimulatedServerSocket implements Socket {
   end(): void {
     if (!this.isOpen || this.#hasEnded) return;
     this.#hasEnded = true;
-    this.#lane.send("end");
+    this.#pipe.send("end");
     if (this.#hasPeerEnded) this.lost();
   }
 
   close(): void {
     if (!this.isOpen) return;
-    if (!this.#hasEnded) this.#lane.send("end");
+    if (!this.#hasEnded) this.#pipe.send("end");
     this.lost();
   }
 

@@ -7,10 +7,10 @@ import { testBroker } from "../../../engine/embed/testing/index.ts";
 import { SECURED } from "../../support/broker/secured.ts";
 import { certificatePath } from "../../support/certificates.ts";
 import { MAIN, millrace, printed } from "../../support/cli/harness.ts";
-import { ORDER_BYTES, ORDER_JSON, ORDER_V1, ORDER_V2, REFUND_BYTES, USER_SCHEMA } from "../../support/page/schemas.ts";
-import { register, registerShop, withId } from "../../support/page/schemas.ts";
-import { QUICK_GROUPS, WAIT_MS, settings, startSite } from "../../support/page/site.ts";
-import type { Site } from "../../support/page/site.ts";
+import { ORDER_BYTES, ORDER_JSON, ORDER_V1, ORDER_V2, REFUND_BYTES, USER_SCHEMA } from "../../support/ui/schemas.ts";
+import { register, registerShop, withId } from "../../support/ui/schemas.ts";
+import { QUICK_GROUPS, WAIT_MS, settings, startSite } from "../../support/ui/site.ts";
+import type { Site } from "../../support/ui/site.ts";
 import { Program } from "../../support/programs/process.ts";
 import { Rest, avroRecord } from "../../support/registry/rest.ts";
 

@@ -69,7 +69,7 @@ function firstValue(consumer: Consumer): Promise<string> {
   return promise;
 }
 
-test("rights are given, used and taken away", async () => {
+test("permissions are given, used and taken away", async () => {
   const admin = as("node", "n").admin();
   await admin.connect();
   await admin.createTopics({ topics: [{ topic: "orders" }, { topic: "salaries" }] });
@@ -89,11 +89,11 @@ test("rights are given, used and taken away", async () => {
   await consumer.subscribe({ topic: "orders", fromBeginning: true });
   expect(await firstValue(consumer)).toBe("tea");
   await consumer.disconnect();
-  const stranger = alice.consumer({ groupId: "others", retry: { retries: 0 } });
-  await stranger.connect();
-  await stranger.subscribe({ topic: "orders" });
-  await expect(firstValue(stranger)).rejects.toThrow("Failed to find group coordinator");
-  await stranger.disconnect();
+  const outsider = alice.consumer({ groupId: "others", retry: { retries: 0 } });
+  await outsider.connect();
+  await outsider.subscribe({ topic: "orders" });
+  await expect(firstValue(outsider)).rejects.toThrow("Failed to find group coordinator");
+  await outsider.disconnect();
 
   const seen = alice.admin();
   await seen.connect();

@@ -413,11 +413,11 @@ describe.skipIf(!canRun)("the event loop", () => {
     const names = [...readdirSync(broker.dataDir, { recursive: true }), ...ofSegments, ...checkpoints];
     const paths = ["", ...names.flatMap((name) => [`/${name}`, `/${name}.tmp`, `/${name}.deleted`])];
     const delay = ["-e", `inject=${CALLS}:delay_enter=1s`, ...paths.flatMap((path) => ["-P", broker.dataDir + path])];
-    let answers = 0;
+    let responses = 0;
     const { calls, ofLoop } = await traced(delay, async () => {
       let isOver = false;
       const asking = (async () => {
-        for (; !isOver; answers++) {
+        for (; !isOver; responses++) {
           await reader.call({ request: metadataRequest, response: metadataResponse }, { topics: [{ name: "read" }] });
           expect((await fetched("read")).records!.length).toBeGreaterThan(100_000);
           await Bun.sleep(10);
@@ -431,6 +431,6 @@ describe.skipIf(!canRun)("the event loop", () => {
     });
     expect(ofLoop).toEqual([]);
     // A blocked event loop would respond at most once per system call.
-    expect(answers).toBeGreaterThan(3 * calls.length);
+    expect(responses).toBeGreaterThan(3 * calls.length);
   });
 });

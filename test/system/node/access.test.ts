@@ -57,7 +57,7 @@ async function create(client: Client, name: string): Promise<number> {
   return (await client.call(call, { topics: [topic], timeoutMs: 30_000 })).topics[0]!.errorCode;
 }
 
-test("rights hold whichever node is asked", async () => {
+test("permissions hold whichever node is asked", async () => {
   const [alice, node] = await Promise.all([
     connect(nodes.node(2).port, "alice", "wonder land"),
     connect(nodes.node(3).port, "node", "n"),

@@ -9,7 +9,7 @@ import { createTopicsRequest, createTopicsResponse } from "../../../engine/core/
 import { alterConfigsRequest, alterConfigsResponse } from "../../../engine/core/wire/api/33_alter_configs.ts";
 import { metadataRequest, metadataResponse } from "../../../engine/core/wire/api/03_metadata.ts";
 import { USERS, TRUST, credentials } from "../../support/broker/secured.ts";
-import { WITH_TOKENS, overTls, tellTokenStory } from "../../support/broker/token_story.ts";
+import { WITH_TOKENS, overTls, tellTokenScenario } from "../../support/broker/token_scenario.ts";
 import { certificatePath } from "../../support/certificates.ts";
 import { Nodes, eventually } from "../../support/node/nodes.ts";
 
@@ -49,19 +49,19 @@ test("nodes find each other, and replicate", async () => {
   for (const port of [nodes.node(2).port, nodes.node(2).controllerPort]) {
     const plain = Client.connect({ host: "127.0.0.1", port, clientId: "test" });
     await expect(plain).rejects.toThrow("is closed");
-    const stranger = readClientSecurity(
+    const outsider = readClientSecurity(
       (name) => ({ ...properties, ...credentials("PLAIN", "eve", "x") } as Record<string, string>)[name] ?? null,
     );
-    const refused = Client.connect({ host: "127.0.0.1", port, clientId: "test", ...stranger });
+    const refused = Client.connect({ host: "127.0.0.1", port, clientId: "test", ...outsider });
     await expect(refused).rejects.toThrow("Invalid username or password");
   }
 }, 180_000);
 
 test("a delegation token of one node holds at another", async () => {
-  await tellTokenStory(overTls(nodes.node(1).port), overTls(nodes.node(3).port));
+  await tellTokenScenario(overTls(nodes.node(1).port), overTls(nodes.node(3).port));
 }, 180_000);
 
-test("a broker looks at rights before it looks at the values of its configs", async () => {
+test("a broker looks at permissions before it looks at the values of its configs", async () => {
   const alice = await overTls(nodes.node(1).port)(credentials("PLAIN", "alice", "wonder land"));
   const resources = [{ resourceType: 4, resourceName: "1", configs: [{ name: "log.retention.ms", value: "soon" }] }];
   const call = { request: alterConfigsRequest, response: alterConfigsResponse };

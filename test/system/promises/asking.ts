@@ -6,20 +6,20 @@ import type { Fields, Message } from "../../../engine/core/wire/schema.ts";
 export type Value = Record<string, unknown>;
 
 /** Uses `version` if given, and otherwise the highest version that both sides support. */
-export async function ask<Answer = Value>(
+export async function ask<Response = Value>(
   client: Client,
   apiName: string,
   request: Value,
   version?: number,
-): Promise<Answer> {
+): Promise<Response> {
   const api = APIS.find(({ name }) => name === apiName);
   if (api === undefined) throw new Error(`no API ${apiName}`);
   const call = { request: api.request as Message<Fields>, response: api.response as Message<Fields> };
-  return (await client.call(call, request as never, version)) as Answer;
+  return (await client.call(call, request as never, version)) as Response;
 }
 
 /** Throws at the first nonzero error code in a response, because test setup must succeed. */
-export function requireNoError<Answer>(what: string, answer: Answer): Answer {
+export function requireNoError<Response>(what: string, response: Response): Response {
   const visit = (value: unknown): void => {
     if (value instanceof Uint8Array || typeof value !== "object" || value === null) return;
     for (const [name, inner] of Object.entries(value)) {
@@ -28,11 +28,11 @@ export function requireNoError<Answer>(what: string, answer: Answer): Answer {
       visit(inner);
     }
   };
-  visit(answer);
-  return answer;
+  visit(response);
+  return response;
 }
 
 /** Like `ask`, but throws if the response contains an error code. */
-export async function must<Answer = Value>(client: Client, apiName: string, request: Value): Promise<Answer> {
-  return requireNoError(apiName, await ask<Answer>(client, apiName, request));
+export async function must<Response = Value>(client: Client, apiName: string, request: Value): Promise<Response> {
+  return requireNoError(apiName, await ask<Response>(client, apiName, request));
 }

@@ -42,7 +42,7 @@ describe.each(LATER_RELEASES)("a cluster that grew from one node under %s, of wh
 
 describe.each(RELEASES.slice(4))("the history marks in a cluster of %s", (release) => {
   const golden = unpacked(release, "grown");
-  const stranger = unpacked(release, "killed");
+  const outsider = unpacked(release, "killed");
   const METADATA = "__cluster_metadata-0";
 
   /** Starts the killed node without its peers, so that its own files are all the evidence it has. */
@@ -85,7 +85,7 @@ describe.each(RELEASES.slice(4))("the history marks in a cluster of %s", (releas
       const swapLog = (folder: string): void => {
         for (const name of readdirSync(folder)) if (/^\d/.test(name)) rmSync(join(folder, name));
         const filter = (path: string): boolean => !basename(path).startsWith("quorum-");
-        cpSync(join(stranger.dir, METADATA), folder, { recursive: true, filter });
+        cpSync(join(outsider.dir, METADATA), folder, { recursive: true, filter });
       };
       await expectAtStart("mixed", swapLog, /its files are from different clusters/);
     },

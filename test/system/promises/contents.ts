@@ -125,13 +125,13 @@ async function fillCompacted(client: Client): Promise<void> {
   }
   const compacted = async (): Promise<boolean> => {
     const topics = [{ topic: "compacted", partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1 << 20 }] }];
-    const answer = await ask<{ responses: { partitions: { records: Uint8Array }[] }[] }>(
+    const response = await ask<{ responses: { partitions: { records: Uint8Array }[] }[] }>(
       client,
       "Fetch",
       { maxWaitMs: 0, minBytes: 0, topics },
       12,
     );
-    return !new TextDecoder().decode(answer.responses[0]!.partitions[0]!.records).includes("a 0");
+    return !new TextDecoder().decode(response.responses[0]!.partitions[0]!.records).includes("a 0");
   };
   await until(compacted, "the topic is compacted");
 }
@@ -199,11 +199,11 @@ async function fillConfigs(client: Client): Promise<void> {
 
 async function coordinate(client: Client, keyType: number, key: string): Promise<void> {
   const found = async (): Promise<boolean> => {
-    const answer = await ask<{ coordinators: { errorCode: number }[] }>(client, "FindCoordinator", {
+    const response = await ask<{ coordinators: { errorCode: number }[] }>(client, "FindCoordinator", {
       keyType,
       coordinatorKeys: [key],
     });
-    return answer.coordinators[0]!.errorCode === 0;
+    return response.coordinators[0]!.errorCode === 0;
   };
   await until(found, `somebody coordinates ${key}`);
 }
@@ -236,10 +236,10 @@ async function end(client: Client, producer: Producer, committed: boolean): Prom
   await ask(client, "TxnOffsetCommit", { ...producer, groupId, topics: [{ name: "codec-none", partitions }] }, 3);
   await ask(client, "EndTxn", { transactionalId, producerId, producerEpoch, committed }, 4);
   const isOver = async (): Promise<boolean> => {
-    const answer = await ask<{ transactionStates: { transactionState: string }[] }>(client, "DescribeTransactions", {
+    const response = await ask<{ transactionStates: { transactionState: string }[] }>(client, "DescribeTransactions", {
       transactionalIds: [transactionalId],
     });
-    return /^Complete/.test(answer.transactionStates[0]!.transactionState);
+    return /^Complete/.test(response.transactionStates[0]!.transactionState);
   };
   await until(isOver, `${transactionalId} is over`);
 }
@@ -305,9 +305,9 @@ async function share(client: Client, topicId: string): Promise<void> {
   const acquired = async (): Promise<boolean> => {
     const request = { ...member, ...limits, shareSessionEpoch, topics: partitions([]) };
     type Fetched = { errorCode: number; responses: { partitions: { acquiredRecords: unknown[] }[] }[] };
-    const answer = await ask<Fetched>(client, "ShareFetch", request);
-    if (answer.errorCode === 0) shareSessionEpoch++;
-    return (answer.responses[0]?.partitions[0]?.acquiredRecords.length ?? 0) > 0;
+    const response = await ask<Fetched>(client, "ShareFetch", request);
+    if (response.errorCode === 0) shareSessionEpoch++;
+    return (response.responses[0]?.partitions[0]?.acquiredRecords.length ?? 0) > 0;
   };
   await until(acquired, "records are shared out");
   const batches = [

@@ -40,13 +40,13 @@ describe.each(
       expect(await ask(client, "EndTxn", { ...open, committed: true }, 4)).toMatchObject({ errorCode: 0 });
       const end = async (isolationLevel: number): Promise<number> => {
         const topics = [{ name: "transacted", partitions: [{ partitionIndex: 0, timestamp: -1 }] }];
-        const answer = await ask<{ topics: { partitions: { offset: number }[] }[] }>(client, "ListOffsets", {
+        const response = await ask<{ topics: { partitions: { offset: number }[] }[] }>(client, "ListOffsets", {
           replicaId: -1,
           isolationLevel,
           topics,
           timeoutMs: 60_000,
         });
-        return answer.topics[0]!.partitions[0]!.offset;
+        return response.topics[0]!.partitions[0]!.offset;
       };
       await until(async () => (await end(0)) === (await end(1)), "committed readers get to the end");
     });

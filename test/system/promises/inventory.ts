@@ -68,12 +68,10 @@ async function offsetsOf(client: Client, topics: readonly TopicPlace[]): Promise
       name,
       partitions: Array.from({ length: partitions }, (_, partitionIndex) => ({ partitionIndex, timestamp })),
     }));
-    const answer = await must<{ topics: { name: string; partitions: { partitionIndex: number; offset: number }[] }[] }>(
-      client,
-      "ListOffsets",
-      { replicaId: -1, isolationLevel, topics: asked, timeoutMs: 60_000 },
-    );
-    for (const { name, partitions } of answer.topics) {
+    const response = await must<{
+      topics: { name: string; partitions: { partitionIndex: number; offset: number }[] }[];
+    }>(client, "ListOffsets", { replicaId: -1, isolationLevel, topics: asked, timeoutMs: 60_000 });
+    for (const { name, partitions } of response.topics) {
       for (const { partitionIndex, offset } of partitions) (found[`${name}-${partitionIndex}`] ??= []).push(offset);
     }
   }
@@ -88,12 +86,12 @@ async function batchesOf(client: Client, topics: readonly TopicPlace[]): Promise
     for (let partition = 0; partition < partitions; partition++) {
       const [fetchOffset] = starts[`${name}-${partition}`] as number[];
       const asked = [{ topicId, partitions: [{ partition, fetchOffset, partitionMaxBytes: 1 << 26 }] }];
-      const answer = await must<{ responses: { partitions: { records: Uint8Array }[] }[] }>(client, "Fetch", {
+      const response = await must<{ responses: { partitions: { records: Uint8Array }[] }[] }>(client, "Fetch", {
         maxWaitMs: 0,
         minBytes: 0,
         topics: asked,
       });
-      const bytes = answer.responses[0]?.partitions[0]?.records ?? new Uint8Array();
+      const bytes = response.responses[0]?.partitions[0]?.records ?? new Uint8Array();
       found[`${name}-${partition}`] = [...batchesIn(bytes, 0, bytes.length)].map(({ start }) => {
         const offsets = `${batch.baseOffsetOf(bytes, start)}-${batch.lastOffsetOf(bytes, start)}`;
         return `${offsets} ${batch.attributesOf(bytes, start)} ${(batch.crcOf(bytes, start) >>> 0).toString(16)}`;

@@ -98,8 +98,8 @@ test("a new certificate from an unknown CA is refused, until the truststore has 
   await site.node(3).restart();
   await site.node(3).untilWell();
   await site.expectServed();
-  const stranger = certificateText("stranger");
-  writeFileSync(truststore, certificateText("authority") + stranger.slice(stranger.indexOf("-----BEGIN CERT")));
+  const outsider = certificateText("stranger");
+  writeFileSync(truststore, certificateText("authority") + outsider.slice(outsider.indexOf("-----BEGIN CERT")));
   await untilAccepted();
   expect(await shownName()).toBe("stranger");
   await site.expectServed();

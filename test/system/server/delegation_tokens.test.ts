@@ -16,10 +16,10 @@ import {
   OWN_TOKEN,
   RENEW,
   WITH_TOKENS,
-  tellTokenStory,
+  tellTokenScenario,
   withToken,
-} from "../../support/broker/token_story.ts";
-import type { Connect } from "../../support/broker/token_story.ts";
+} from "../../support/broker/token_scenario.ts";
+import type { Connect } from "../../support/broker/token_scenario.ts";
 
 const TIMEOUT_MS = 120_000;
 const PROTOCOL = { "security.protocol": "SASL_PLAINTEXT" };
@@ -34,7 +34,7 @@ test(
   "tokens are made, used, renewed and ended by those who may",
   async () => {
     running = await startSecured(WITH_TOKENS);
-    await tellTokenStory(connect);
+    await tellTokenScenario(connect);
   },
   TIMEOUT_MS,
 );

@@ -22,7 +22,7 @@ import { millrace, printed } from "../../support/cli/harness.ts";
 import { findGroup } from "../../support/group/wire_groups.ts";
 import { CLUSTER_ID, eventually } from "../../support/node/nodes.ts";
 import { SOON, TieredTopic, linesOf } from "../../support/objects/tiered_topic.ts";
-import { startSite } from "../../support/page/site.ts";
+import { startSite } from "../../support/ui/site.ts";
 import { Millrace, problemsIn } from "../../support/programs/millrace.ts";
 import { Program, freePort } from "../../support/programs/process.ts";
 import { scrape } from "../../support/scrape.ts";

@@ -14,7 +14,7 @@ test("a broker that is silent for a minute is killed and restarted, and one that
     const send = ({ kind, question }: { kind: string; question?: string }) => {
       const reply = (message: object) => queueMicrotask(() => onMessage(message as never));
       if (kind === "start") reply({ kind: "ready", broker: { nodeId: 2 } });
-      if (kind === "ask" && !state.isSilent) reply({ kind: "answer", question, answer: [] });
+      if (kind === "ask" && !state.isSilent) reply({ kind: "reply", question, reply: [] });
     };
     const kill = () => {
       state.isKilled = true;

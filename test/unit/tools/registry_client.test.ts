@@ -6,7 +6,7 @@ import { httpTransport } from "../../../engine/tools/client/registry/http_transp
 import { decodePart, withEncoded, writerOf } from "../../../engine/tools/client/registry/record_codec.ts";
 import { RegistryClient } from "../../../engine/tools/client/registry/registry_client.ts";
 import { registrySettings } from "../../../engine/tools/client/registry/registry_settings.ts";
-import { ORDER_BYTES, ORDER_JSON, ORDER_V1, withId } from "../../support/page/schemas.ts";
+import { ORDER_BYTES, ORDER_JSON, ORDER_V1, withId } from "../../support/ui/schemas.ts";
 
 const clock = new SystemClock();
 const settingsOf = (url: string | undefined, properties: Record<string, string> = {}) =>

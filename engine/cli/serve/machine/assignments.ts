@@ -99,7 +99,7 @@ export class Assignments {
       scramUsers: node.scramUsers,
       wasEmpty: this.#wasEmpty && serving === null,
       problems: log.settings.problems,
-      page: serving?.page ?? null,
+      ui: serving?.ui ?? null,
       routes: [],
     };
   }
@@ -127,7 +127,7 @@ export class Assignments {
       properties: furtherProperties(properties, node.config, place, slot),
       scramUsers: null,
       problems: [],
-      page: null,
+      ui: null,
       routes: this.routes(place),
     };
   }

@@ -55,7 +55,7 @@ export async function changeCount(change: CountChange): Promise<void> {
   try {
     const removal = { ids: surplus, allowsFewer: false, allowsLoss: false };
     // A removal that is refused moves nothing.
-    if (surplus.length > 0) planRemoval(await settledPartitions(cluster), await allBrokers(cluster), removal);
+    if (surplus.length > 0) planRemoval(await partitionsAfterMoves(cluster), await allBrokers(cluster), removal);
     if (surplus.length > 0) await requireNoneHidden(cluster, change);
     await requireSameRetention(cluster, [...change.kept, ...surplus]);
     await spread(remoteBalanceAdmin(cluster), change);
@@ -83,7 +83,7 @@ function requireNoneLeft(left: number): void {
 }
 
 /** A partition that is being reassigned lists its old and its new replicas. */
-async function settledPartitions(cluster: Cluster): ReturnType<typeof allPartitions> {
+async function partitionsAfterMoves(cluster: Cluster): ReturnType<typeof allPartitions> {
   const moving = new Set((await remoteBalanceAdmin(cluster).reassignments()).map(keyOf));
   return (await allPartitions(cluster)).filter((each) => !moving.has(keyOf(each)));
 }

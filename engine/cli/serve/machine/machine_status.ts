@@ -9,7 +9,7 @@ import { PROBLEMS_TOLD_MAX } from "../../../server/net/broker_limits.ts";
 import type { Health } from "../../../server/net/health.ts";
 import type { Neighbour } from "../../../tools/ui/broker_usage.ts";
 import type { Status } from "../status_access.ts";
-import type { Answers, Question } from "./messages.ts";
+import type { Replies, Question } from "./messages.ts";
 import type { SupervisedBroker } from "./supervised_broker.ts";
 
 /** One broker that hangs must not hide the others from a probe or a scrape, so these are below the usual timeouts. */
@@ -30,7 +30,7 @@ export interface Machine {
 interface Asked<Q extends Question> {
   readonly broker: SupervisedBroker;
   /** Null: it has no process. Undefined: it did not respond. */
-  readonly answer: Answers[Q] | null | undefined;
+  readonly reply: Replies[Q] | null | undefined;
 }
 
 export class MachineStatus implements Status {
@@ -51,11 +51,11 @@ export class MachineStatus implements Status {
     own.add(() => this.#machine.problems);
     own.add(() =>
       asked
-        .filter(({ answer, broker }) => answer === undefined || (broker.failure !== null && broker.state !== "stopped"))
+        .filter(({ reply, broker }) => reply === undefined || (broker.failure !== null && broker.state !== "stopped"))
         .map((each): Problem => ({ kind: "broker_down", reason: absenceOf(each) })),
     );
     const { count, problems: ofMachine } = own.list(PROBLEMS_TOLD_MAX);
-    const detailsOf = ({ answer }: Asked<"health">): Health["details"] => answer?.details ?? {};
+    const detailsOf = ({ reply }: Asked<"health">): Health["details"] => reply?.details ?? {};
     const sum = (name: string): number => asked.reduce((total, each) => total + Number(detailsOf(each)[name] ?? 0), 0);
     const ofBrokers = asked.flatMap((each) =>
       ((detailsOf(each)["problems"] ?? []) as ReportedProblem[]).map((one) => ({ ...one, slot: each.broker.slot })),
@@ -78,12 +78,12 @@ export class MachineStatus implements Status {
         restarts,
       })),
     };
-    return { ok: this.#machine.phase === "serving" && asked.every(({ answer }) => answer?.ok === true), details };
+    return { ok: this.#machine.phase === "serving" && asked.every(({ reply }) => reply?.ok === true), details };
   }
 
   /** A broker that has crashed does not count, because the supervisor restarts it. */
   async live(): Promise<string[]> {
-    return (await this.#askAll("serving", LIVENESS_MS_MAX)).filter(({ answer }) => answer === undefined).map(absenceOf);
+    return (await this.#askAll("serving", LIVENESS_MS_MAX)).filter(({ reply }) => reply === undefined).map(absenceOf);
   }
 
   async serving(withNames = true): Promise<string[]> {
@@ -91,7 +91,7 @@ export class MachineStatus implements Status {
     // The error that ended a broker may name a topic.
     const absence = withNames ? absenceOf : ({ broker }: Asked<"serving">) => `${nameOf(broker)} is not serving`;
     const reasons = (await this.#askAll("serving", PROBE_MS_MAX)).flatMap(
-      (each) => each.answer?.map((reason) => `${nameOf(each.broker)}: ${reason}`) ?? absence(each),
+      (each) => each.reply?.map((reason) => `${nameOf(each.broker)}: ${reason}`) ?? absence(each),
     );
     return reasons.length === 0 && this.#machine.phase === "starting" ? ["the node is starting"] : reasons;
   }
@@ -99,9 +99,7 @@ export class MachineStatus implements Status {
   async strict(): Promise<string[]> {
     const reasons = await this.serving();
     if (reasons.length > 0) return reasons;
-    return [
-      ...new Set((await this.#askAll("strict", STRICT_MS_MAX)).flatMap((each) => each.answer ?? absenceOf(each))),
-    ];
+    return [...new Set((await this.#askAll("strict", STRICT_MS_MAX)).flatMap((each) => each.reply ?? absenceOf(each)))];
   }
 
   /** Concurrent scrapes share one result. */
@@ -114,21 +112,27 @@ export class MachineStatus implements Status {
 
   async #collect(withNames: boolean): Promise<readonly Uint8Array[]> {
     const asked = await this.#askAll(withNames ? "metrics" : "metricsWithoutNames", SCRAPE_MS_MAX);
-    const page = new Exposition();
-    const up = page.gauge("millrace_machine_broker_up", "1 for each broker of this machine that serves and responds");
-    const restarts = page.counter("millrace_machine_broker_restarts_total", "Restarts of a broker by its supervisor");
-    for (const { answer, broker } of asked) {
+    const exposition = new Exposition();
+    const up = exposition.gauge(
+      "millrace_machine_broker_up",
+      "1 for each broker of this machine that serves and responds",
+    );
+    const restarts = exposition.counter(
+      "millrace_machine_broker_restarts_total",
+      "Restarts of a broker by its supervisor",
+    );
+    for (const { reply, broker } of asked) {
       const labels = { broker_id: broker.nodeId ?? "", slot: broker.slot };
-      up.add(Number(broker.state === "serving" && Boolean(answer)), labels);
+      up.add(Number(broker.state === "serving" && Boolean(reply)), labels);
       restarts.add(broker.restarts, labels);
     }
-    return [joinScrapes([page.scrape(), ...asked.map(({ answer }) => answer ?? [])])];
+    return [joinScrapes([exposition.scrape(), ...asked.map(({ reply }) => reply ?? [])])];
   }
 
   #askAll<Q extends Question>(question: Q, waitMsMax: number): Promise<Asked<Q>[]> {
     const members = this.#machine.brokers.filter(({ state }) => state !== "removed");
     return Promise.all(
-      members.map(async (broker) => ({ broker, answer: await within(this.#clock, waitMsMax, broker.ask(question)) })),
+      members.map(async (broker) => ({ broker, reply: await within(this.#clock, waitMsMax, broker.ask(question)) })),
     );
   }
 }
@@ -152,7 +156,7 @@ export function nameOf({ nodeId, slot }: SupervisedBroker): string {
   return nodeId === null ? `broker ${slot}` : `broker ${slot} (node ${nodeId})`;
 }
 
-function absenceOf({ answer, broker }: Asked<Question>): string {
-  if (answer === undefined) return `${nameOf(broker)} does not respond: its process is ${broker.pid}`;
+function absenceOf({ reply, broker }: Asked<Question>): string {
+  if (reply === undefined) return `${nameOf(broker)} does not respond: its process is ${broker.pid}`;
   return broker.failure === null ? `${nameOf(broker)} is not running` : `${nameOf(broker)} is down: ${broker.failure}`;
 }

@@ -9,7 +9,7 @@ import type { Health } from "../../../server/net/health.ts";
 import type { FlagValues } from "../../../tools/shell/command.ts";
 import type { BrokerUsage, Neighbour } from "../../../tools/ui/broker_usage.ts";
 import type { NodePlan } from "../serve_node.ts";
-import type { PageAddress } from "../serve_page.ts";
+import type { UiAddress } from "../serve_ui.ts";
 
 /** Set for `serve` if it is to wait for an assignment. */
 export const SUPERVISED_VARIABLE = "MILLRACE_SUPERVISED";
@@ -26,7 +26,7 @@ export interface Assignment extends Omit<NodePlan, "flags" | "config"> {
   readonly overrides: Properties;
   /** The supervisor's warnings about the configuration, for /health and the web UI. */
   readonly problems: readonly Problem[];
-  readonly page: PageAddress | null;
+  readonly ui: UiAddress | null;
   /** As far as they are known. A "routes" message replaces them. */
   readonly routes: readonly LocalRoute[];
 }
@@ -53,10 +53,10 @@ export interface ServingBroker {
   readonly processors: number;
   /** What the broker would print if it ran alone. */
   readonly text: string;
-  readonly page: PageAddress | null;
+  readonly ui: UiAddress | null;
 }
 
-export interface Answers {
+export interface Replies {
   readonly health: Health;
   readonly serving: readonly string[];
   readonly strict: readonly string[];
@@ -68,7 +68,7 @@ export interface Answers {
   readonly usage: BrokerUsage | null;
 }
 
-export type Question = keyof Answers;
+export type Question = keyof Replies;
 
 export type ToBroker =
   | { readonly kind: "start"; readonly assignment: Assignment }
@@ -80,7 +80,7 @@ export type ToBroker =
 export type FromBroker =
   | { readonly kind: "placed"; readonly place: FirstPlace }
   | { readonly kind: "ready"; readonly broker: ServingBroker }
-  | { readonly kind: "answer"; readonly question: Question; readonly answer: Answers[Question] }
+  | { readonly kind: "reply"; readonly question: Question; readonly reply: Replies[Question] }
   | { readonly kind: "signalled"; readonly signal: string }
   | { readonly kind: "shed" }
   | { readonly kind: "askNeighbours" }

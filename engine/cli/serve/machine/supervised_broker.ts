@@ -5,7 +5,7 @@ import type { OwnProcess } from "../../../io/bun/programs.ts";
 import type { Cancel, Clock } from "../../../io/clock.ts";
 import type { Logger } from "../../../io/logger.ts";
 import type { Neighbour } from "../../../tools/ui/broker_usage.ts";
-import type { Answers, Assignment, FirstPlace, FromBroker, Question, ServingBroker, ToBroker } from "./messages.ts";
+import type { Replies, Assignment, FirstPlace, FromBroker, Question, ServingBroker, ToBroker } from "./messages.ts";
 
 const BACKOFF_MS_MIN = 250;
 const BACKOFF_MS_MAX = 30_000;
@@ -65,7 +65,7 @@ export class SupervisedBroker {
   readonly #options: SupervisedOptions;
   readonly #lifetime: Lifetime;
   readonly #attempted = Promise.withResolvers<boolean>();
-  readonly #questions = new Map<Question, PromiseWithResolvers<Answers[Question] | null>>();
+  readonly #questions = new Map<Question, PromiseWithResolvers<Replies[Question] | null>>();
   #process: OwnProcess<ToBroker> | null = null;
   #running: Promise<void> = Promise.resolve();
   #servingSinceMs = Infinity;
@@ -104,13 +104,13 @@ export class SupervisedBroker {
   }
 
   /** Resolves to null if no process runs, or it ends first. Callers share a pending question, so none pile up. */
-  ask<Q extends Question>(question: Q): Promise<Answers[Q] | null> {
+  ask<Q extends Question>(question: Q): Promise<Replies[Q] | null> {
     if (this.#process === null) return Promise.resolve(null);
     if (!this.#questions.has(question)) {
       this.#questions.set(question, Promise.withResolvers());
       this.#process.send({ kind: "ask", question });
     }
-    return this.#questions.get(question)!.promise as Promise<Answers[Q] | null>;
+    return this.#questions.get(question)!.promise as Promise<Replies[Q] | null>;
   }
 
   setRoutes(routes: Assignment["routes"]): void {
@@ -204,8 +204,8 @@ export class SupervisedBroker {
         [this.serving, this.failure, this.isRetried] = [message.broker, null, true];
         this.#servingSinceMs = this.#options.clock.monotonicMs();
         return this.#attempted.resolve(true);
-      case "answer":
-        this.#questions.get(message.question)?.resolve(message.answer);
+      case "reply":
+        this.#questions.get(message.question)?.resolve(message.reply);
         return void this.#questions.delete(message.question);
       case "signalled": {
         const signalled = this.#process;

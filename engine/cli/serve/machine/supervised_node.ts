@@ -12,20 +12,20 @@ import { errorLine } from "../../../tools/shell/error_line.ts";
 import { isForPeople } from "../../../tools/shell/process.ts";
 import { Signals } from "../../../tools/shell/signals.ts";
 import type * as Usage from "../../../tools/ui/broker_usage.ts";
-import { processUse } from "../../../tools/ui/page_host.ts";
+import { processUse } from "../../../tools/ui/ui_host.ts";
 import { openLog } from "../node_log.ts";
 import { DataGone } from "../node_start.ts";
 import type { NodeStatus } from "../node_status.ts";
 import { addressesOf } from "../ready_lines.ts";
 import { serveNode } from "../serve_node.ts";
 import type { NodeOwner, ReadyNode } from "../serve_node.ts";
-import { keepPageAddress } from "../serve_page.ts";
+import { keepUiAddress } from "../serve_ui.ts";
 import { configOf } from "./assigned_config.ts";
 import { machineRoutes } from "./machine_routes.ts";
-import type { Answers, Assignment, FromBroker, Question, ServingBroker, ToBroker } from "./messages.ts";
+import type { Replies, Assignment, FromBroker, Question, ServingBroker, ToBroker } from "./messages.ts";
 import { placeOf } from "./slot_properties.ts";
 
-const ANSWERS: { readonly [Q in Question]: (status: NodeStatus) => Answers[Q] | Promise<Answers[Q]> } = {
+const REPLIES: { readonly [Q in Question]: (status: NodeStatus) => Replies[Q] | Promise<Replies[Q]> } = {
   health: (status) => status.health(),
   serving: (status) => status.serving(),
   strict: (status) => status.strict(),
@@ -58,7 +58,7 @@ export async function serveSupervised(terminal: Terminal): Promise<number> {
     // A broker that is still looking for its cluster has nothing open.
     if (message.kind === "stop") return isStoppable ? stop.resolve(message.signal) : process.exit(1);
     const { question } = message;
-    await send({ kind: "answer", question, answer: await ANSWERS[question](await status.promise) });
+    await send({ kind: "reply", question, reply: await REPLIES[question](await status.promise) });
   };
   // The operating system does this where it can. A controlled shutdown would keep the next supervisor from starting.
   const onOrphaned = (): void => void process.kill(process.pid, "SIGKILL");
@@ -98,7 +98,7 @@ function serveAssignment(
     throw new UsageError(`release ${releaseVersion()} was installed over ${assignment.version}: restart the service`);
   }
   shareMachine(assignment.brokers);
-  keepPageAddress(assignment.page);
+  keepUiAddress(assignment.ui);
   const [flags, platform] = [new Flags(assignment.flags), systemPlatform()];
   const log = openLog(flags, platform.clock, terminal, { slot: assignment.slot });
   log.settings.problems.push(...assignment.problems);
@@ -131,7 +131,7 @@ function tellOfShedReplicas({ node: { broker, nodeId } }: ReadyNode): void {
   });
 }
 
-function described({ node: { broker, nodeId }, page, text }: ReadyNode): ServingBroker {
+function described({ node: { broker, nodeId }, ui, text }: ReadyNode): ServingBroker {
   return {
     nodeId,
     addresses: addressesOf(broker!),
@@ -139,7 +139,7 @@ function described({ node: { broker, nodeId }, page, text }: ReadyNode): Serving
     budgetBytes: broker!.memory.budget.totalBytes,
     processors: processorShare(),
     text,
-    page,
+    ui,
   };
 }
 

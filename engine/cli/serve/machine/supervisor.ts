@@ -142,11 +142,11 @@ class Supervisor implements Machine {
     await this.#start();
     if (this.#lifetime.isStopped) return;
     this.phase = "serving";
-    const settled = this.#settleCount();
+    const applied = this.#applyCount();
     // A new machine has nothing to copy, and its first spread would undo the assignments of the first clients.
-    if (isNew) await this.#lifetime.within(FIRST_SPREAD_MS_MAX, settled);
+    if (isNew) await this.#lifetime.within(FIRST_SPREAD_MS_MAX, applied);
     if (!this.#lifetime.isStopped) this.#announce();
-    await settled;
+    await applied;
     await Promise.all(this.brokers.map((broker) => broker.ended));
   }
 
@@ -235,7 +235,7 @@ class Supervisor implements Machine {
   }
 
   /** Retries until the replicas are where the count wants them. All brokers serve meanwhile. */
-  async #settleCount(): Promise<void> {
+  async #applyCount(): Promise<void> {
     const { log, machine } = this.#options;
     const isDue = (): boolean =>
       this.brokers.some(({ slot, state }) => slot <= machine.count && state !== "removed") &&

@@ -17,7 +17,7 @@ import { RegistryCode, RegistryError } from "../../../registry/state/errors.ts";
 import type { Broker } from "../../../server/kafka/broker.ts";
 import { credentialStamp, watchCredential } from "../../../server/kafka/credential_watch.ts";
 import type { IsValid } from "../../../server/kafka/credential_watch.ts";
-import type { Gate } from "../../../server/kafka/guard.ts";
+import type { AuthSettings } from "../../../server/kafka/authenticator.ts";
 import { isFromBrowser } from "../../../server/net/http.ts";
 import type { Need } from "../../../server/security/authorizer.ts";
 import { DELETE_TOPIC, READ_TOPIC, WRITE_TOPIC } from "../../../server/security/needs.ts";
@@ -44,7 +44,7 @@ const NEEDS: Readonly<Record<StreamAction, readonly Need[]>> = {
 export class NodeGatekeeper implements Gatekeeper {
   readonly #broker: Broker;
   readonly #addressOf: (request: Request) => string | undefined;
-  readonly #gate: Gate | undefined;
+  readonly #auth: AuthSettings | undefined;
   readonly #users: UserStreams;
   readonly #signers: TokenSigners;
   /** Null if no listener asks for a login. */
@@ -53,13 +53,13 @@ export class NodeGatekeeper implements Gatekeeper {
   constructor(broker: Broker, host: string, addressOf: (request: Request) => string | undefined) {
     const { clock, logger, store } = broker;
     const entrance = entranceOf(store.config.listeners, host);
-    const gate = broker.gates.get(entrance.listener);
+    const auth = broker.listenerAuth.get(entrance.listener);
     this.#broker = broker;
     this.#addressOf = addressOf;
-    this.#gate = gate;
+    this.#auth = auth;
     this.#users = new UserStreams(broker, entrance);
-    this.#signers = new TokenSigners(broker, gate);
-    this.#logins = entrance.entry === "password" ? new Logins({ gate: gate!, clock, logger }) : null;
+    this.#signers = new TokenSigners(broker, auth);
+    this.#logins = entrance.entry === "password" ? new Logins({ auth: auth!, clock, logger }) : null;
   }
 
   admit(request: Request, access: StreamAccess, token: string | null): Soon<Admission> {
@@ -71,7 +71,11 @@ export class NodeGatekeeper implements Gatekeeper {
       const opened = this.#users.of(caller.login);
       return opened instanceof Promise ? opened.then(admit) : admit(opened);
     };
-    if (this.#logins === null && this.#broker.gates.size > 0 && this.#broker.gates.values().some(({ asks }) => asks)) {
+    if (
+      this.#logins === null &&
+      this.#broker.listenerAuth.size > 0 &&
+      this.#broker.listenerAuth.values().some(({ asks }) => asks)
+    ) {
       throw new HttpRefusal(
         403,
         "the broker has begun to ask for client certificates, which this port cannot: use Kafka's protocol",
@@ -125,14 +129,14 @@ export class NodeGatekeeper implements Gatekeeper {
     if (login === undefined || login.seal !== this.#sealed(login.mechanism, principal.name, secretOf(signer)!)?.seal) {
       throw new HttpRefusal(401, "the token has ended with its user's password: get a new one");
     }
-    const isUnchanged = watchCredential(this.#gate!, login.mechanism, principal.name);
+    const isUnchanged = watchCredential(this.#auth!, login.mechanism, principal.name);
     const isValid = (): boolean => isInTime() && isUnchanged() && this.#signers.isValid(signer);
     return { principal, login: this.#signers.loginOf(signer), isValid };
   }
 
   /** A token can be read by its holder, so it has the credential's stamp only under the signer's secret. */
   #sealed(mechanism: string, user: string, secret: Uint8Array): Claims["login"] {
-    const stamp = credentialStamp(this.#gate!, mechanism, user);
+    const stamp = credentialStamp(this.#auth!, mechanism, user);
     if (stamp === null) return undefined;
     return { mechanism, seal: Buffer.from(hmac("sha256", secret, stamp)).toString("base64url") };
   }
@@ -158,8 +162,8 @@ export class NodeGatekeeper implements Gatekeeper {
 
   /** Brokers see only this node's address, so the ACLs for the client's are checked here. */
   #authorize(request: Request, { principal }: Caller, topic: string, action: StreamAction): void {
-    const rights = this.#broker.access?.authorizer.rightsOf(principal, this.#peerOf(request));
-    if (rights === undefined || NEEDS[action].every((need) => rights.allow(need, topic))) return;
+    const permissions = this.#broker.access?.authorizer.permissionsOf(principal, this.#peerOf(request));
+    if (permissions === undefined || NEEDS[action].every((need) => permissions.allow(need, topic))) return;
     throw new HttpRefusal(403, `${principal.name} is not authorized to do this with ${topic}: see \`millrace acls\``);
   }
 }

@@ -70,7 +70,7 @@ export function serveStreams(plan: StreamPlan, broker: Broker | null, net: Net):
   const { listeners } = broker.store.config;
   const { host } = plan;
   const entrance = entranceOf(listeners, host);
-  const tls = broker.gates.get(entrance.listener)?.tls ?? null;
+  const tls = broker.listenerAuth.get(entrance.listener)?.tls ?? null;
   const names = [host, ...plan.names, ...Array.from(listeners.advertised.values(), (each) => each.host)];
   const site = new SitePolicy(plan.origins, names, SETTING_NAMES);
   // The port shares the process's descriptors with Kafka clients and segment files.

@@ -14,7 +14,7 @@ import type { Streams } from "../../../embed/http/streams.ts";
 import { TOKEN_MS_MAX } from "../../../embed/http/tokens.ts";
 import { sleep } from "../../../io/async/wait.ts";
 import type { Broker } from "../../../server/kafka/broker.ts";
-import type { Gate } from "../../../server/kafka/guard.ts";
+import type { AuthSettings } from "../../../server/kafka/authenticator.ts";
 import { tokenHmac, tokenSettings } from "../../../server/security/delegation_tokens.ts";
 
 interface Signer {
@@ -32,13 +32,13 @@ const SCRAM = ["SCRAM-SHA-512", "SCRAM-SHA-256"] as const;
  */
 export class TokenSigners {
   readonly #broker: Broker;
-  readonly #gate: Gate | undefined;
+  readonly #auth: AuthSettings | undefined;
   /** By owner. */
   readonly #creating = new Map<string, Promise<void>>();
 
-  constructor(broker: Broker, gate: Gate | undefined) {
+  constructor(broker: Broker, auth: AuthSettings | undefined) {
     this.#broker = broker;
-    this.#gate = gate;
+    this.#auth = auth;
   }
 
   /** Returns a signer that is valid until `untilMs`. A new one is created through the owner's connection. */
@@ -79,7 +79,7 @@ export class TokenSigners {
   }
 
   get #mechanism(): (typeof SCRAM)[number] | undefined {
-    return SCRAM.find((name) => this.#gate?.sasl?.mechanisms.has(name));
+    return SCRAM.find((name) => this.#auth?.sasl?.mechanisms.has(name));
   }
 
   async #create({ name, type }: Principal, { session }: Streams): Promise<void> {

@@ -172,8 +172,8 @@ export class MetadataLog {
   }
 
   /** Resolves when the operations of now are committed, or have failed. */
-  async settled(): Promise<void> {
-    await this.#led.settled().catch(() => {});
+  async drained(): Promise<void> {
+    await this.#led.drained().catch(() => {});
   }
 
   get epoch(): LeaderEpoch {

@@ -30,12 +30,12 @@ export class Partners<Broker extends LocatedBroker> {
   }
 
   /** How many of `others` are not partners of this broker. */
-  strangers(id: number, others: readonly number[]): number {
+  nonPartners(id: number, others: readonly number[]): number {
     const own = this.#positions.get(id);
     if (own === undefined) return 0;
-    const isStranger = (other: Position<Broker> | undefined): boolean =>
+    const isNonPartner = (other: Position<Broker> | undefined): boolean =>
       other !== undefined && (liesBefore(own, other) || liesBefore(other, own));
-    return others.filter((other) => isStranger(this.#positions.get(other))).length;
+    return others.filter((other) => isNonPartner(this.#positions.get(other))).length;
   }
 }
 

@@ -30,7 +30,7 @@ export function planFactor(
         const taken = new Set(replicas.map((id) => racks.get(id)));
         const rank = (id: number) =>
           factor * ((taken.has(racks.get(id)) ? factor : 0) + neighboursAmong(machines, id, replicas)) +
-          partners.strangers(id, replicas);
+          partners.nonPartners(id, replicas);
         const [next] = brokers
           .map(({ id }) => id)
           .filter((id) => !replicas.includes(id))

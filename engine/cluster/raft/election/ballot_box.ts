@@ -28,10 +28,10 @@ export function readBallotFile(disk: Disk, dir: string): QuorumState | null {
 }
 
 /**
- * BallotBox: persists one voter's ballot. Messages that depend on the ballot must wait for `settled`, or the node could
- * vote twice after a power loss.
+ * BallotBox: persists one voter's ballot. Messages that depend on the ballot must wait for `persisted`, or the node
+ * could vote twice after a power loss.
  *
- * Owner: one RaftVoter. Errors: `settled` rejects with a DiskFault from the first failure on.
+ * Owner: one RaftVoter. Errors: `persisted` rejects with a DiskFault from the first failure on.
  */
 export class BallotBox {
   readonly #disk: Disk;
@@ -73,7 +73,7 @@ export class BallotBox {
   }
 
   /** Resolves when the latest ballot is durable. */
-  async settled(): Promise<void> {
-    await this.#file.settled();
+  async persisted(): Promise<void> {
+    await this.#file.persisted();
   }
 }

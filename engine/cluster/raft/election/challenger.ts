@@ -42,7 +42,7 @@ const CLASH_MS = 30;
 /** The pre-votes of an ordinary timeout are further apart than this, and those of a poll are not. */
 const COMPLAINT_GAP_MS = 300;
 const COMPLAINT_MS = 250;
-/** A voter that was cut from everybody may reach this node some seconds before it reaches the leader. */
+/** A voter that was cut off from everybody may reach this node some seconds before it reaches the leader. */
 const COMPLAINT_MS_AWAY = 10_000;
 /** A voter that complains of every leader must not keep the leadership moving. */
 const MEDIATION_PAUSE_MS_FIRST = 60_000;

@@ -26,7 +26,7 @@ import { dynamicVoterIds } from "../voters/voter_set.ts";
  * The history file is rewritten when an epoch, the voters or the voter status change. In between, the commit mark
  * tells how far the last epoch is committed.
  *
- * Owner: one RaftLog. Errors: `onFault` gets a DiskFault, and `settled` rejects with it from then on.
+ * Owner: one RaftLog. Errors: `onFault` gets a DiskFault, and `persisted` rejects with it from then on.
  */
 export class HistoryKeeper {
   readonly #file: ReplacedFile;
@@ -129,14 +129,14 @@ export class HistoryKeeper {
   }
 
   /** Resolves when the file is durable. */
-  settled(): Promise<void> {
-    if (this.#logFault === null) return this.#file.settled();
-    return this.#file.settled().then(() => Promise.reject(this.#logFault));
+  persisted(): Promise<void> {
+    if (this.#logFault === null) return this.#file.persisted();
+    return this.#file.persisted().then(() => Promise.reject(this.#logFault));
   }
 
   async close(): Promise<void> {
     await this.#mark.close();
-    await this.settled();
+    await this.persisted();
   }
 
   #store(changes: Partial<StoredHistory>): void {
@@ -144,6 +144,6 @@ export class HistoryKeeper {
     this.#outline.spans = this.#outline.spans.filter(({ endOffset }) => endOffset >= this.#committedOffset);
     if (this.#logFault !== null) return;
     this.#file.replace(formatHistoryFile(this.#stored));
-    this.settled().catch(this.#onFault);
+    this.persisted().catch(this.#onFault);
   }
 }

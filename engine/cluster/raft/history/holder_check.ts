@@ -68,7 +68,7 @@ export class HolderCheck {
   /** Until then the node fetches without its ID, and is no candidate. */
   isHolder = false;
   /** Every first question has had its response or failed. On a slow link, that is later than `isHolder`. */
-  isSettled = false;
+  isDecided = false;
   /** This node has a quorum of its own, and the node that its directory was copied from still runs. */
   isClone = false;
   readonly #options: HolderCheckOptions;
@@ -98,10 +98,10 @@ export class HolderCheck {
   start(former: ServerAddress | null): void {
     const { periodMs, servers } = this.#options;
     this.#lifetime.after(periodMs, () => this.#repeat());
-    this.isSettled = former === null && servers().length === 0;
-    if (this.isSettled) return this.#confirm();
+    this.isDecided = former === null && servers().length === 0;
+    if (this.isDecided) return this.#confirm();
     const checks = Promise.all([this.#round(true), former && this.#visitFormer(former)]);
-    checks.then(() => (this.isSettled = !this.#lifetime.isStopped), ignore);
+    checks.then(() => (this.isDecided = !this.#lifetime.isStopped), ignore);
     this.#lifetime.within(periodMs / 2, checks, ignore).then(() => this.#confirm(), this.#options.failed);
   }
 

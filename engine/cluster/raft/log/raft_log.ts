@@ -403,13 +403,13 @@ export class RaftLog {
       logger,
     } = this.#options;
     this.history.setVoterStatus("copying");
-    await this.history.settled();
+    await this.history.persisted();
     const [ownOffset, chosenOffset] = [this.history.committedOffset, chosen.committed[0]!.endOffset];
     const keptIn = setAside(disk, this.#dir, recordFilesIn(disk, this.#dir));
     const text = "the quorum began with the data that another node imported or restored: copying that";
     logger[ownOffset > chosenOffset ? "warn" : "info"](text, { ownOffset, chosenOffset, keptIn });
     this.history.forget();
-    await this.history.settled();
+    await this.history.persisted();
   }
 
   /** Resolves to false if the files need a recovery. An observer's that only lag behind do not (O3). */

@@ -47,7 +47,7 @@ export interface LocalVoter {
   readonly guard: HistoryGuard;
   readonly holder: HolderCheck;
   /** Resolves to true when the election state is durable and may be sent, or to false if the disk is stalled. */
-  settled(): Promise<boolean>;
+  persisted(): Promise<boolean>;
   take(event: ElectionEvent): void;
   /** Whether the candidate gets this node's vote in the current epoch. */
   vote(candidate: ReplicaKey, isPreVote: boolean, log: { lastEpoch: number; endOffset: number }): boolean;
@@ -175,7 +175,7 @@ export class VoterRequests implements QuorumRequests {
     const refused = this.#refuse(request.clusterId, requested);
     if (refused !== ErrorCode.NONE) return { errorCode: refused, responses: [] };
     const unavailable = { errorCode: ErrorCode.BROKER_NOT_AVAILABLE, responses: [] };
-    if (!(await this.#voter.settled())) return unavailable;
+    if (!(await this.#voter.persisted())) return unavailable;
     const { guard } = this.#voter;
     const theirs = decodeHistory(request.history);
     const relation = guard.compare(theirs);
@@ -214,7 +214,7 @@ export class VoterRequests implements QuorumRequests {
       history: theirs !== null || reply?.place.kind === "snapshot" ? guard.encoded() : null,
       ...(version >= FETCH_ENDPOINTS_SINCE && { nodeEndpoints: this.#leaderEndpoints() }),
     };
-    return (await this.#voter.settled()) ? response : unavailable;
+    return (await this.#voter.persisted()) ? response : unavailable;
   }
 
   async fetchSnapshot(
@@ -228,7 +228,7 @@ export class VoterRequests implements QuorumRequests {
     );
     const refused = this.#refuse(clusterId, requested);
     if (refused !== ErrorCode.NONE) return { errorCode: refused, topics: [] };
-    if (!(await this.#voter.settled())) return { errorCode: ErrorCode.BROKER_NOT_AVAILABLE, topics: [] };
+    if (!(await this.#voter.persisted())) return { errorCode: ErrorCode.BROKER_NOT_AVAILABLE, topics: [] };
     const { currentLeaderEpoch, position, replicaDirectoryId } = requested!;
     const snapshotId = requested!.snapshotId as SnapshotId;
     let errorCode = this.#refuseEpoch(currentLeaderEpoch);
@@ -392,7 +392,7 @@ export class VoterRequests implements QuorumRequests {
   async #quorumResponse<Part extends { readonly errorCode: ErrorCode }>(part: Part, version: number) {
     const nodeEndpoints = this.#leaderEndpoints();
     // A ballot that could not be stored was not cast.
-    const isStored = (await this.#voter.settled()) && this.#voter.isRunning();
+    const isStored = (await this.#voter.persisted()) && this.#voter.isRunning();
     if (!isStored) return { errorCode: ErrorCode.BROKER_NOT_AVAILABLE, topics: [] };
     return {
       errorCode: ErrorCode.NONE,

@@ -15,7 +15,7 @@ export interface AckWatchOptions {
   /** How long a broker may stall for reasons that are no sickness. */
   readonly allowanceMs: (brokerId: number) => number;
   readonly isOnProbation: (brokerId: number) => boolean;
-  /** Called after each round of judgements. */
+  /** Called after each round of verdicts. */
   readonly onTick: () => void;
 }
 
@@ -47,7 +47,7 @@ const NO_DEBT: Debt = { appendedMs: null, overdueMs: null };
 /**
  * AckWatch: compares the replicas of the partitions that this node leads, itself included.
  *
- *   a producer waits -> sample -> a majority has it -> each other replica is overdue -> its Pace judges the stall
+ *   a producer waits -> sample -> a majority has it -> each other replica is overdue -> its Pace evaluates the stall
  *
  * Invariants:
  *  W1  a broker is late only with a record that a majority of the replicas has, so slowness everywhere accuses nobody
@@ -96,7 +96,7 @@ export class AckWatch {
 
   /**
    * Called when this node learns that it no longer leads the partition. Followers that knew sooner have stopped
-   * fetching from it, which is not their fault. Returns whether a judgement may have changed.
+   * fetching from it, which is not their fault. Returns whether a verdict may have changed.
    */
   deposed(partition: Partition): boolean {
     const sample = this.#samples.get(partition);
@@ -126,7 +126,7 @@ export class AckWatch {
     for (const [partition, sample] of this.#samples) {
       if (!this.#collectDebts(partition, sample, debts, nowMs)) this.#samples.delete(partition);
     }
-    this.#judge(debts, nowMs);
+    this.#evaluate(debts, nowMs);
     if (this.#samples.size > 0) this.#planTick(nowMs); // W3
     onTick();
   };
@@ -155,7 +155,7 @@ export class AckWatch {
     return debtors.length > 0;
   }
 
-  #judge(debts: ReadonlyMap<number, Debt>, nowMs: number): void {
+  #evaluate(debts: ReadonlyMap<number, Debt>, nowMs: number): void {
     for (const [id, pace] of this.#paces) {
       if (pace.lateness(nowMs) === "none") pace.observe(debts.get(id) ?? NO_DEBT, nowMs);
       else pace.forgetStalls();
@@ -168,7 +168,7 @@ export class AckWatch {
         allowanceMs: allowanceMs(id),
         isOnProbation: isOnProbation(id),
       };
-      if (this.paceOf(id).judge(debt, yardstick, nowMs)) probe("a replica delays acks");
+      if (this.paceOf(id).evaluate(debt, yardstick, nowMs)) probe("a replica delays acks");
     }
   }
 

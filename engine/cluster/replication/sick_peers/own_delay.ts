@@ -15,7 +15,7 @@ interface SyncSums {
 }
 
 /**
- * OwnDelay: how long this broker's fsyncs take, or its event loop pauses. Peers can judge a broker only by the acks
+ * OwnDelay: how long this broker's fsyncs take, or its event loop pauses. Peers can evaluate a broker only by the acks
  * that they wait for, and those end when it is avoided. This figure tells the controller whether it is still slow.
  *
  * Owner: ClusterMember. Concurrency: none; callers pass the time. Errors: none.

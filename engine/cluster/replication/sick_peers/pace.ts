@@ -95,7 +95,7 @@ export class Pace implements Progress {
   }
 
   /** Returns whether the broker is late at this moment. */
-  judge({ overdueMs }: Debt, { allowanceMs, isOnProbation, othersPeakMs }: Yardstick, nowMs: number): boolean {
+  evaluate({ overdueMs }: Debt, { allowanceMs, isOnProbation, othersPeakMs }: Yardstick, nowMs: number): boolean {
     if (overdueMs === null) return false;
     const sinceMs = Math.max(overdueMs, this.advancedMs);
     const stallMs = nowMs - sinceMs - allowanceMs;

@@ -39,7 +39,7 @@ export interface SickPeersOptions {
 const FETCH_OVERDUE_MS = 200;
 /** A late follower has been quiet for about this long. */
 const LATE_QUIET_MS = 250;
-/** After a cut, some of a broker's connections resume seconds later than its heartbeats. */
+/** After a network partition, some of a broker's connections resume seconds later than its heartbeats. */
 const RETURN_MS = 5_000;
 /**
  * Records may wait in the queue of a saturated volume for as long as a disk takes to count as stalled. The volume

@@ -7,7 +7,7 @@ const BYTES_PER_ALLOWED_MS = 40_000;
 const ROUND_MS_MAX = 500;
 const ROUND_FACTOR = 4;
 /** From 40 MB/s on, the stalls of a healthy machine cannot be told from sickness. */
-const JUDGED_MS_MAX = 1_000;
+const LOAD_MS_MAX = 1_000;
 const HELD_MS_MAX = 4_000;
 /** The time constant of the byte count, which is then about one second's bytes. */
 const RATE_MS = 1_000;
@@ -23,7 +23,7 @@ export class WriteLoad {
   /** How long a stall the recent load explains. */
   get allowanceMs(): number {
     const loadMs = this.#loadMs;
-    return loadMs < JUDGED_MS_MAX ? Math.max(loadMs, Math.min(ROUND_MS_MAX, ROUND_FACTOR * loadMs)) : Infinity;
+    return loadMs < LOAD_MS_MAX ? Math.max(loadMs, Math.min(ROUND_MS_MAX, ROUND_FACTOR * loadMs)) : Infinity;
   }
 
   get #loadMs(): number {

@@ -66,7 +66,7 @@ const HEARTBEAT_MS = 500;
  *  R2  frames for a partition that has left are dropped, so its fetcher may truncate it at once
  *  R3  the stream ends with the broker epoch in which it began
  *
- * Owner: StreamLane. Errors: none; any surprise hands the partition back, and the fetcher reports what is wrong.
+ * Owner: StreamConnection. Errors: none; any surprise hands the partition back, and the fetcher reports what is wrong.
  */
 export class FollowerStream {
   readonly #client: Client;

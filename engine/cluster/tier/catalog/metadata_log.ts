@@ -22,7 +22,7 @@ export interface MetadataLog {
 }
 
 const READ_BYTES = 1024 * 1024;
-const LANE = "remote log metadata";
+const CHANNEL = "remote log metadata";
 
 /** Throws KafkaError. */
 export function metadataLogOf(context: TierContext, topic: TopicImage, index: number): MetadataLog {
@@ -70,15 +70,20 @@ function ofOtherBroker(peers: OtherBrokers, leader: number, topic: TopicImage, i
       const requested = { partitionIndex: index, currentLeaderEpoch, timestamp: which === "start" ? -2 : -1 };
       const request = { replicaId: -1, isolationLevel: 0, topics: [{ name, partitions: [requested] }] };
       const call = { request: listOffsetsRequest, response: listOffsetsResponse };
-      return checked((await peers.call(leader, call, request, LANE)).topics[0]?.partitions[0]).offset as Offset;
+      return checked((await peers.call(leader, call, request, CHANNEL)).topics[0]?.partitions[0]).offset as Offset;
     },
     async read(fetchOffset) {
       const requested = { partition: index, currentLeaderEpoch, fetchOffset, partitionMaxBytes: READ_BYTES };
       const topics = [{ topic: name, topicId, partitions: [requested] }];
       const request = { maxWaitMs: 0, minBytes: 0, maxBytes: READ_BYTES, topics, forgottenTopicsData: [] };
-      const { responses } = await peers.call(leader, { request: fetchRequest, response: fetchResponse }, request, LANE);
+      const { responses } = await peers.call(
+        leader,
+        { request: fetchRequest, response: fetchResponse },
+        request,
+        CHANNEL,
+      );
       return checked(responses[0]?.partitions[0]).records ?? new Uint8Array(0);
     },
-    append: (records) => appendThere(peers, { topic, index }, records, `${LANE} writes`),
+    append: (records) => appendThere(peers, { topic, index }, records, `${CHANNEL} writes`),
   };
 }

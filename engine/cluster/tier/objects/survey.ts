@@ -56,8 +56,8 @@ export async function surveyPartition(
   const list = await catalog.refresh(id);
   const complete = idsOf(copies.filter(isComplete));
   const absent = idsOf(finishedBefore.filter((segment) => !complete.has(segment.id)));
-  const settled = idsOf([...finishedBefore, ...list.finished, ...list.deleting.values()]);
-  const others = copies.filter((copy) => !settled.has(copy.id));
+  const accountedFor = idsOf([...finishedBefore, ...list.finished, ...list.deleting.values()]);
+  const others = copies.filter((copy) => !accountedFor.has(copy.id));
   const copying = new Set(list.copying.keys());
   const described = await describeCopies(notes, others);
   const dropped = new Set(note?.dropped);

@@ -31,7 +31,7 @@ export class Challenge {
   }
 
   /** For an owner: calls `renew` if there is a new challenge. */
-  async answer(storeId: Uuid, renew: () => Promise<void>): Promise<void> {
+  async respond(storeId: Uuid, renew: () => Promise<void>): Promise<void> {
     const { clock, intervalMs, notes } = this.#context;
     if (clock.monotonicMs() - this.#readAtMs < intervalMs) return;
     const id = (await notes.challenge(storeId).read())?.id ?? null;

@@ -94,7 +94,7 @@ export class Ownership {
     const isFresh = clock.monotonicMs() - this.#checkedAtMs < intervalMs;
     if (!this.#isOwner || !isFresh || ids.at(-1) !== this.#marked?.claim) await this.check();
     if (!this.#isOwner) return;
-    await this.#challenge.answer(this.storeId!, () => {
+    await this.#challenge.respond(this.storeId!, () => {
       this.generation++;
       return this.renew();
     });

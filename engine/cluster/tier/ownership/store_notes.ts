@@ -22,7 +22,10 @@ export interface TopicNote {
   readonly name: string;
   /** The owner's store ID; null if the topic has no owner. */
   readonly storeId: Uuid | null;
-  /** The cluster ID in an unfinished takeover of an earlier release. Clusters share such IDs, so it gives no rights. */
+  /**
+   * The cluster ID in an unfinished takeover of an earlier release. Clusters share such IDs, so it gives no
+   * permissions.
+   */
   readonly heir?: string | undefined;
   readonly partitions: number;
   readonly replicationFactor: number;

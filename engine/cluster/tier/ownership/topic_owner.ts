@@ -69,8 +69,8 @@ export class TopicOwner {
   /** Resolves to false while the whole node is read-only, which the Tier reports. */
   async poll(isIdle: boolean): Promise<boolean> {
     if (!this.#ownership.isOwner) return false;
-    const isSettling = this.#changedAtMs !== null && this.#context.isStale(this.#changedAtMs);
-    if (isSettling || !isSameData(this.#basis, this.#currentBasis())) await this.#check();
+    const isChangeRecent = this.#changedAtMs !== null && this.#context.isStale(this.#changedAtMs);
+    if (isChangeRecent || !isSameData(this.#basis, this.#currentBasis())) await this.#check();
     else if (!isIdle || this.#checkedAtMs === null) await this.refresh();
     return true;
   }

@@ -91,7 +91,7 @@ export class LocalTarget implements Target, ErasureSource {
   }
 
   async holds(key: SearchKey): Promise<boolean> {
-    return (await this.source.withIndex((index) => index.untilSettled(key))) !== null;
+    return (await this.source.withIndex((index) => index.untilDecided(key))) !== null;
   }
 
   hasDeletedTraces(key: SearchKey): Promise<boolean> {

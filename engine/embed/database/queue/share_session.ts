@@ -230,9 +230,9 @@ export class ShareSession {
       client.close();
       throw new ConnectionLost("the connection of the share session is closed");
     };
-    const lane = `share session ${this.#memberId}`;
+    const channel = `share session ${this.#memberId}`;
     const result = await this.#shares.link.operations.run(
-      (operation) => operation.call(this.route, lane, onOwnClient, WAIT_MS),
+      (operation) => operation.call(this.route, channel, onOwnClient, WAIT_MS),
       undefined,
       this.#state === "closing" ? CLOSE_MS_MAX : undefined,
     );

@@ -17,7 +17,7 @@ export type QueryInput = Entry["queries"][number];
 export type Questions = Pick<Entry, "keys" | "queries">;
 
 /** A connection, and how long the broker may hold each request on it. */
-interface Lane {
+interface LookupChannel {
   readonly name: string;
   readonly maxWaitMs: number;
 }
@@ -30,9 +30,9 @@ interface Gathering {
 }
 
 /** A key that waits for a transaction must not hold up the lookups of others. */
-const FIRST_TRY: Lane = { name: "keys", maxWaitMs: 5 };
-const LATER_TRY: Lane = { name: "waiting keys", maxWaitMs: 100 };
-const WITH_COMMIT: Lane = { name: "proofs", maxWaitMs: 100 };
+const FIRST_TRY: LookupChannel = { name: "keys", maxWaitMs: 5 };
+const LATER_TRY: LookupChannel = { name: "waiting keys", maxWaitMs: 100 };
+const WITH_COMMIT: LookupChannel = { name: "proofs", maxWaitMs: 100 };
 /** After the leader's response. */
 const WITNESS_MS_MAX = 200;
 /** For this long after a witness has failed, the leader commits markers instead. */
@@ -62,18 +62,18 @@ export class LookupRequests {
   ): Promise<PartitionFindings> {
     const { clock } = this.#link.machine;
     const commits = clock.monotonicMs() < (this.#commitsUntilMs.get(route) ?? -Infinity);
-    const [lane, role] = commits
+    const [channel, role] = commits
       ? [WITH_COMMIT, Role.COMMITTING_LEADER]
       : [isFirst ? FIRST_TRY : LATER_TRY, Role.LEADER];
     const usesIndex = asked.keys.length + asked.queries.length > 0;
     const others = commits ? [] : route.isr.filter((nodeId) => nodeId !== route.nodeId);
     const testimonies = new Map(others.map((nodeId) => [nodeId, this.#testimony(nodeId, route, usesIndex)]));
     const send = async (client: Client): Promise<PartitionFindings> => {
-      const findings = await this.#send(client, lane, entryOf(route, role, asked));
+      const findings = await this.#send(client, channel, entryOf(route, role, asked));
       if (findings.errorCode === ErrorCode.NONE) return findings;
       throw new KafkaError(findings.errorCode as ErrorCode, `${route.name}: ${findings.errorMessage}`);
     };
-    const findings = await operation.call(route, lane.name, send, lane.maxWaitMs);
+    const findings = await operation.call(route, channel.name, send, channel.maxWaitMs);
     if (findings.witnesses.length === 0) return findings;
     const awaited = findings.witnesses.map((id) => testimonies.get(id) ?? this.#testimony(id, route, usesIndex));
     const epochs = await operation.during(within(clock, WITNESS_MS_MAX, Promise.all(awaited), () => [null]));
@@ -104,7 +104,7 @@ export class LookupRequests {
     }
   }
 
-  async #send(client: Client, { maxWaitMs }: Lane, entry: Entry, nodeId?: number): Promise<PartitionFindings> {
+  async #send(client: Client, { maxWaitMs }: LookupChannel, entry: Entry, nodeId?: number): Promise<PartitionFindings> {
     requireServed(client, keyLookupRequest, "a lookup by key");
     const itemCount = 1 + entry.keys.length + entry.queries.length;
     let gathering = this.#gatherings.get(client);

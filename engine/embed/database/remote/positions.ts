@@ -17,7 +17,7 @@ import { CoordinatorRoute } from "../../../tools/client/routes.ts";
 import type { Place, Position } from "../backend.ts";
 import type { Link } from "./link.ts";
 
-export const POSITION_LANE = "positions";
+export const POSITION_CHANNEL = "positions";
 
 /** The last version with one group and with names of topics. */
 const FETCH_VERSION = 7;
@@ -84,7 +84,7 @@ export class Positions {
         return { offset: positionOffset({ offset, metadata }, topic.id), leaderEpoch: positionEpoch(metadata) };
       });
     };
-    return operation.retry(() => operation.call(this.routeOf(name), POSITION_LANE, send));
+    return operation.retry(() => operation.call(this.routeOf(name), POSITION_CHANNEL, send));
   }
 }
 

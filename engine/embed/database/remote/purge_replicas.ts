@@ -15,7 +15,7 @@ import { sendUpkeep } from "./partition_requests.ts";
 import type { RemoteTarget } from "./remote_target.ts";
 
 /** A broker holds each request for up to a second, so they have a connection of their own. */
-const LANE = "purges";
+const CHANNEL = "purges";
 /** A replica that has failed so often is reported. */
 const ATTEMPTS_MAX = 3;
 
@@ -91,7 +91,7 @@ function ask(
   return operations.run(async (operation) => {
     const untilDone = async (): Promise<NodeOutcome> => {
       for (; ; operation.progressed()) {
-        const client = await operation.during(cluster.broker(nodeId, LANE));
+        const client = await operation.during(cluster.broker(nodeId, CHANNEL));
         const response = await operation.during(sendUpkeep(client, route, "purge", upkeep, offset));
         if (!response.isRunning) return response;
       }

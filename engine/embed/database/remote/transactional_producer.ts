@@ -27,7 +27,7 @@ const TIMEOUT_MS_PER_BYTE = 1 / 1_000;
 const TIMEOUT_MS_MAX = 900_000;
 /** After a transaction has timed out, as under a quota. */
 const TIMEOUT_GROWTH = 4;
-const LANE = "transactions";
+const CHANNEL = "transactions";
 
 /** With KIP-890 each transaction has its own epoch, and a batch adds its partition. */
 const VERSIONS = { bumping: { produce: Infinity, offsets: 5, end: 5 }, classic: { produce: 11, offsets: 3, end: 3 } };
@@ -144,7 +144,7 @@ export class TransactionalProducer {
   }
 
   #ask<Result>(operation: Operation, send: (client: Client) => Promise<Result>): Promise<Result> {
-    return operation.retry(() => operation.call(this.#route, LANE, send));
+    return operation.retry(() => operation.call(this.#route, CHANNEL, send));
   }
 
   async #initialize(operation: Operation, timeoutMs: number): Promise<void> {

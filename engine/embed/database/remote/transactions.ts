@@ -8,14 +8,14 @@ import { binaryOf } from "../../../database/keys/index_part.ts";
 import { allOf } from "../../../io/async/wait.ts";
 import { totalBytes } from "../../../storage/segment/pieces.ts";
 import type { Operation, Route } from "../../../tools/client/operations.ts";
-import { WRITE_LANE } from "../../../tools/client/producer.ts";
+import { WRITE_CHANNEL } from "../../../tools/client/producer.ts";
 import { sharedRoute } from "../../../tools/client/routes.ts";
 import { conflictOf, writeConditionally } from "./conditional_write.ts";
 import { CHECKS_MAX } from "./group_plan.ts";
 import type { Check, GroupPlan, GuardedMove, Part } from "./group_plan.ts";
 import { Unsupported, requireServed } from "./link.ts";
 import type { Link } from "./link.ts";
-import { POSITION_LANE } from "./positions.ts";
+import { POSITION_CHANNEL } from "./positions.ts";
 import type { Positions } from "./positions.ts";
 import { TransactionalProducer } from "./transactional_producer.ts";
 import { Conflicts } from "./write_queue.ts";
@@ -127,7 +127,7 @@ class Steps {
     const { batches, route } = part;
     this.#producer.stamp(route, batches);
     for (const [at, batch] of batches.entries()) {
-      part.baseOffsets[at] = await this.#request(route, WRITE_LANE, async (client) => {
+      part.baseOffsets[at] = await this.#request(route, WRITE_CHANNEL, async (client) => {
         if (checks[at]!.length === 0) return this.#producer.produce(client, route, batch);
         return (await this.#writeConditionally(client, part, [batch], checks[at]!))[0]!;
       });
@@ -136,13 +136,13 @@ class Steps {
   }
 
   move(route: Route, moves: readonly GuardedMove[]): Promise<void> {
-    return this.#request(route, POSITION_LANE, (client) => this.#producer.commitMoves(client, moves));
+    return this.#request(route, POSITION_CHANNEL, (client) => this.#producer.commitMoves(client, moves));
   }
 
   async verify(part: Part, checks: readonly Check[]): Promise<void> {
     for (let at = 0; at < checks.length; at += CHECKS_MAX) {
       const some = checks.slice(at, at + CHECKS_MAX);
-      await this.#request(part.route, WRITE_LANE, (client) => this.#writeConditionally(client, part, [], some));
+      await this.#request(part.route, WRITE_CHANNEL, (client) => this.#writeConditionally(client, part, [], some));
     }
   }
 
@@ -159,8 +159,8 @@ class Steps {
     });
   }
 
-  #request<Result>(route: Route, lane: string, send: (client: Client) => Promise<Result>): Promise<Result> {
-    return this.#operation.retry(() => this.#operation.call(route, lane, send), isLocked);
+  #request<Result>(route: Route, channel: string, send: (client: Client) => Promise<Result>): Promise<Result> {
+    return this.#operation.retry(() => this.#operation.call(route, channel, send), isLocked);
   }
 }
 

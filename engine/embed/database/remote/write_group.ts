@@ -67,7 +67,7 @@ export class WriteGroup {
   /** Returns false instead if the write has to wait for the next group. */
   add(write: PlannedWrite): boolean {
     const { changes, conditions, deletions, records, saves } = write;
-    if (this.#writes.length > 0 && (changes ?? this.#changed) !== undefined && !this.#takesBesideChanges(write)) {
+    if (this.#writes.length > 0 && (changes ?? this.#changed) !== undefined && !this.#fitsWithChanges(write)) {
       return false;
     }
     let [bytes, bytesMax] = [this.#bytes, this.#bytesMax];
@@ -100,7 +100,7 @@ export class WriteGroup {
   }
 
   /** The records of a change come first in the group, so it must not share a stream with another member. */
-  #takesBesideChanges(write: PlannedWrite): boolean {
+  #fitsWithChanges(write: PlannedWrite): boolean {
     const streams = (this.#streams ??= new Set(this.#writes.flatMap(streamsOf)));
     const changed = (write.changes ?? []).map(({ key, target }) => streamName(target, key.bytes));
     return (

@@ -29,7 +29,7 @@ export type SendGroup = (writes: readonly PlannedWrite[]) => Promise<RecordAddre
 
 interface Queued {
   readonly write: PlannedWrite;
-  readonly lanes: readonly Lane[];
+  readonly queues: readonly PartitionQueue[];
   readonly serial: number;
   readonly resolve: (addresses: RecordAddress[]) => void;
   readonly reject: (error: unknown) => void;
@@ -37,7 +37,7 @@ interface Queued {
 }
 
 /** The writes that wait for one partition or position, in call order. */
-class Lane {
+class PartitionQueue {
   readonly key: Target | string;
   isBusy = false;
   #items: Queued[] = [];
@@ -73,9 +73,9 @@ class Lane {
 export class WriteQueue {
   readonly #clock: Clock;
   readonly #send: SendGroup;
-  readonly #lanes = new Map<Target | string, Lane>();
+  readonly #queues = new Map<Target | string, PartitionQueue>();
   /** Their first write may have become ready. */
-  readonly #changed = new Set<Lane>();
+  readonly #changed = new Set<PartitionQueue>();
   #serial = 0;
 
   constructor(clock: Clock, send: SendGroup) {
@@ -84,17 +84,17 @@ export class WriteQueue {
   }
 
   write(write: PlannedWrite): Promise<RecordAddress[]> {
-    const lanes = keysOf(write).map((key) => this.#lanes.getOrInsertComputed(key, newLane));
-    if (lanes.length === 0) return Promise.resolve([]);
+    const queues = keysOf(write).map((key) => this.#queues.getOrInsertComputed(key, newQueue));
+    if (queues.length === 0) return Promise.resolve([]);
     return new Promise((resolve, reject) => {
-      const queued = { write, lanes, serial: this.#serial++, resolve, reject, isWaiting: true };
-      for (const lane of lanes) lane.push(queued);
-      if (!lanes[0]!.isBusy) this.#review(lanes[0]!);
+      const queued = { write, queues, serial: this.#serial++, resolve, reject, isWaiting: true };
+      for (const queue of queues) queue.push(queued);
+      if (!queues[0]!.isBusy) this.#review(queues[0]!);
     });
   }
 
   withdraw(write: PlannedWrite, reason: unknown): boolean {
-    const queued = this.#lanes.get(keysOf(write)[0]!)?.waiting.find((each) => each.write === write);
+    const queued = this.#queues.get(keysOf(write)[0]!)?.waiting.find((each) => each.write === write);
     if (queued !== undefined) this.#drop(queued, reason);
     return queued !== undefined;
   }
@@ -102,26 +102,26 @@ export class WriteQueue {
   #drop(queued: Queued, error: unknown): void {
     queued.isWaiting = false;
     queued.reject(error);
-    for (const lane of queued.lanes) this.#review(lane);
+    for (const queue of queued.queues) this.#review(queue);
   }
 
-  #review(lane: Lane): void {
+  #review(queue: PartitionQueue): void {
     if (this.#changed.size === 0) this.#clock.atEndOfTick(this.#startGroups);
-    this.#changed.add(lane);
+    this.#changed.add(queue);
   }
 
   readonly #startGroups = (): void => {
     const changed = [...this.#changed];
     this.#changed.clear();
-    for (const lane of changed) {
-      if (lane.isBusy) continue;
-      const { lanes, members } = takeGroup(lane);
-      if (members.length > 0) void this.#run(members, lanes);
-      else if (lane.first === undefined && this.#lanes.get(lane.key) === lane) this.#lanes.delete(lane.key);
+    for (const queue of changed) {
+      if (queue.isBusy) continue;
+      const { queues, members } = takeGroup(queue);
+      if (members.length > 0) void this.#run(members, queues);
+      else if (queue.first === undefined && this.#queues.get(queue.key) === queue) this.#queues.delete(queue.key);
     }
   };
 
-  async #run(members: Queued[], lanes: ReadonlySet<Lane>): Promise<void> {
+  async #run(members: Queued[], queues: ReadonlySet<PartitionQueue>): Promise<void> {
     for (const groups = [members]; groups.length > 0;) {
       const [group, serial] = [groups.shift()!, this.#serial];
       try {
@@ -138,12 +138,12 @@ export class WriteQueue {
         if (silence === undefined) continue;
         // Each later group would wait as long again.
         for (const { reject } of groups.splice(0).flat()) reject(silence);
-        for (const lane of lanes) for (const queued of lane.waiting) this.#drop(queued, silence);
+        for (const queue of queues) for (const queued of queue.waiting) this.#drop(queued, silence);
       }
     }
-    for (const lane of lanes) {
-      lane.isBusy = false;
-      this.#review(lane);
+    for (const queue of queues) {
+      queue.isBusy = false;
+      this.#review(queue);
     }
   }
 
@@ -158,18 +158,18 @@ export class WriteQueue {
       if (key !== null) failed.set(keyName(target!, key.bytes), conflict);
     }
     for (const target of new Set(Array.from(failed.values(), ({ condition }) => condition!.target))) {
-      this.#rejectAlike(this.#lanes.get(target)!, new Map(failed), serial);
+      this.#rejectAlike(this.#queues.get(target)!, new Map(failed), serial);
     }
     return rest;
   }
 
   /** Many who race for one key have the same condition, and each would need a round trip of its own. */
-  #rejectAlike(lane: Lane, failed: Map<string, Conflict>, serial: number): void {
-    for (const queued of lane.waiting) {
+  #rejectAlike(queue: PartitionQueue, failed: Map<string, Conflict>, serial: number): void {
+    for (const queued of queue.waiting) {
       if (queued.serial >= serial || failed.size === 0 || queued.write.changes !== undefined) return;
       const errors = queued.write.conditions.flatMap((own) => {
         const { condition, error } = (own.key && failed.get(keyName(own.target, own.key.bytes))) ?? {};
-        return condition != null && isSame(own, condition) && own.target === lane.key ? error! : [];
+        return condition != null && isSame(own, condition) && own.target === queue.key ? error! : [];
       });
       if (errors.length > 0) this.#drop(queued, errors[0]);
       else for (const key of writtenKeys(queued.write)) failed.delete(key);
@@ -177,8 +177,8 @@ export class WriteQueue {
   }
 }
 
-function newLane(key: Target | string): Lane {
-  return new Lane(key);
+function newQueue(key: Target | string): PartitionQueue {
+  return new PartitionQueue(key);
 }
 
 /** A deletion or a change looks for its key in every partition. */
@@ -191,25 +191,30 @@ function keysOf({ changes, conditions, deletions, records, saves }: PlannedWrite
   return [...new Set([...targets, ...searched, ...saves.map(({ position }) => position.name)])];
 }
 
-/** Takes the writes that are first in all their lanes, beginning with one lane and spreading through shared writes. */
-function takeGroup(start: Lane): { readonly members: Queued[]; readonly lanes: ReadonlySet<Lane> } {
-  const [group, members, lanes] = [new WriteGroup(), [] as Queued[], new Set<Lane>()];
+/**
+ * Takes the writes that are first in all their queues, beginning with one queue and spreading through shared writes.
+ */
+function takeGroup(start: PartitionQueue): {
+  readonly members: Queued[];
+  readonly queues: ReadonlySet<PartitionQueue>;
+} {
+  const [group, members, queues] = [new WriteGroup(), [] as Queued[], new Set<PartitionQueue>()];
   const unvisited = new Set([start]);
   const isReady = (queued: Queued): boolean =>
-    queued.lanes.every((lane) => lane.first === queued && (!lane.isBusy || lanes.has(lane))); // Q1, Q2
-  for (const lane of unvisited) {
-    unvisited.delete(lane);
-    for (let next = lane.first; next !== undefined && isReady(next) && group.add(next.write); next = lane.first) {
+    queued.queues.every((queue) => queue.first === queued && (!queue.isBusy || queues.has(queue))); // Q1, Q2
+  for (const queue of unvisited) {
+    unvisited.delete(queue);
+    for (let next = queue.first; next !== undefined && isReady(next) && group.add(next.write); next = queue.first) {
       next.isWaiting = false;
       members.push(next);
-      for (const other of next.lanes) {
+      for (const other of next.queues) {
         other.isBusy = true;
-        lanes.add(other);
-        if (other !== lane) unvisited.add(other);
+        queues.add(other);
+        if (other !== queue) unvisited.add(other);
       }
     }
   }
-  return { members, lanes };
+  return { members, queues };
 }
 
 function isSame(one: Condition, other: Condition): boolean {

@@ -1,4 +1,6 @@
-/** Whether a reader accepts everything that a writer allows, judged keyword by keyword as Confluent's registry does. */
+/**
+ * Whether a reader accepts everything that a writer allows, evaluated keyword by keyword as Confluent's registry does.
+ */
 import { Budget, PROBLEMS_MAX } from "../limits.ts";
 import { problem } from "../problem.ts";
 import { tightenedBounds } from "./bound_changes.ts";
@@ -37,7 +39,7 @@ class Comparison {
   readonly #patterns = new PatternMatcher(this.#budget);
   /** A pair that is still being compared counts as compatible, which ends recursion. */
   readonly #results = new Map<Shape, Map<Shape, Findings>>();
-  /** The pairs that count as compatible, in order. They are judged again if a pair that they may rely on fails. */
+  /** The pairs that count as compatible, in order. They are evaluated again if a pair that they may rely on fails. */
   readonly #accepted: [results: Map<Shape, Findings>, writer: Shape][] = [];
   readonly #reliedOn = new Set<Findings>();
   readonly #indexes = new Map<readonly Term[], BranchIndex>();

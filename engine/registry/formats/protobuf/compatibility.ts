@@ -1,4 +1,4 @@
-/** Compatibility as Confluent's registry judges it: messages match by name, and fields by number. */
+/** Compatibility as Confluent's registry evaluates it: messages match by name, and fields by number. */
 import { Budget, PROBLEMS_MAX } from "../limits.ts";
 import { problem } from "../problem.ts";
 import type { LinkedProto } from "./linker.ts";

@@ -150,8 +150,8 @@ export class ShareStates implements Persister {
     call: { readonly request: Message<Q>; readonly response: Message<S> },
     value: InputOfFields<Q>,
   ): Promise<ValueOfFields<S>> {
-    const lane = `shares ${this.#coordinator.partitionOf(shareKeyText(key))}`;
-    return this.#store.peers!.call(broker, call, value, lane);
+    const channel = `shares ${this.#coordinator.partitionOf(shareKeyText(key))}`;
+    return this.#store.peers!.call(broker, call, value, channel);
   }
 
   async #withRetries<Response>(

@@ -32,8 +32,8 @@ export async function confirmAt(
   const topics = byTopic(partitions);
   const transaction = { transactionalId, producerId, producerEpoch, verifyOnly: !isAdding, topics };
   try {
-    const lane = `transactions ${statePartition}`;
-    const response = await peers.call(brokerId, ADD_PARTITIONS, { transactions: [transaction] }, lane);
+    const channel = `transactions ${statePartition}`;
+    const response = await peers.call(brokerId, ADD_PARTITIONS, { transactions: [transaction] }, channel);
     const codes = new CodeMap();
     for (const { name, resultsByPartition } of response.resultsByTransaction[0]?.topicResults ?? []) {
       for (const { partitionErrorCode, partitionIndex } of resultsByPartition) {

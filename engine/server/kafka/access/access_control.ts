@@ -4,7 +4,7 @@ import { storedAcls } from "../../../cluster/metadata/preserved.ts";
 import type { MetadataImage } from "../../../cluster/metadata/image.ts";
 import type { AuthorizerSettings } from "../../../core/config/authorizer_settings.ts";
 import { Authorizer } from "../../security/authorizer.ts";
-import type { Rights } from "../../security/authorizer.ts";
+import type { Permissions } from "../../security/authorizer.ts";
 import type { Access, NodeCall, ListedApi } from "../call.ts";
 import type { Guard, Guarded } from "./guard.ts";
 import { FREE } from "./guard.ts";
@@ -40,10 +40,10 @@ export class AccessControl implements Access {
     }
   }
 
-  rightsOf({ caller }: Pick<NodeCall, "caller">): Rights {
+  permissionsOf({ caller }: Pick<NodeCall, "caller">): Permissions {
     // Authentication changes the principal, which invalidates the cached permissions.
-    if (caller.rights?.principal === caller.principal) return caller.rights;
-    return (caller.rights = this.authorizer.rightsOf(caller.principal, caller.remoteAddress));
+    if (caller.permissions?.principal === caller.principal) return caller.permissions;
+    return (caller.permissions = this.authorizer.permissionsOf(caller.principal, caller.remoteAddress));
   }
 
   serve<Request, Response, CallType extends NodeCall>(
@@ -55,12 +55,12 @@ export class AccessControl implements Access {
     assert(guard !== undefined, "an API without a row in ACCESS", call.api.name);
     const guarded: Guarded<Request, Response> = {
       call,
-      rights: this.rightsOf(call),
+      permissions: this.permissionsOf(call),
       go: async (allowed) => handle(allowed, call),
     };
     const check = (): Promise<Response> =>
       guard(request, guarded as unknown as Guarded<unknown, unknown>) as Promise<Response>;
-    if (guard === FREE || guarded.rights.isSuperUser) return check();
+    if (guard === FREE || guarded.permissions.isSuperUser) return check();
     return this.authorizer.catchUp(call.services.clock)?.then(check) ?? check();
   }
 }

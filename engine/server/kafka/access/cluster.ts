@@ -57,7 +57,7 @@ import type {
 } from "../../../core/wire/api/74_list_config_resources.ts";
 import type { addRaftVoterRequest, addRaftVoterResponse } from "../../../core/wire/api/80_add_raft_voter.ts";
 import type { removeRaftVoterRequest, removeRaftVoterResponse } from "../../../core/wire/api/81_remove_raft_voter.ts";
-import type { Need, Rights } from "../../security/authorizer.ts";
+import type { Need, Permissions } from "../../security/authorizer.ts";
 import {
   ACT_IN_CLUSTER,
   ALTER_CLUSTER,
@@ -112,10 +112,10 @@ interface ConfigResource {
 
 /** Authorization precedes any lookup or validation of the resource, which could reveal config values. */
 function mayUse({ cluster, group, topic }: ConfigNeeds) {
-  return ({ resourceName, resourceType }: ConfigResource, rights: Rights): boolean => {
-    if (resourceType === ConfigResourceType.TOPIC) return rights.allow(topic, resourceName);
-    if (resourceType === ConfigResourceType.GROUP) return rights.allow(group, resourceName);
-    return rights.allow(cluster);
+  return ({ resourceName, resourceType }: ConfigResource, permissions: Permissions): boolean => {
+    if (resourceType === ConfigResourceType.TOPIC) return permissions.allow(topic, resourceName);
+    if (resourceType === ConfigResourceType.GROUP) return permissions.allow(group, resourceName);
+    return permissions.allow(cluster);
   };
 }
 
@@ -137,8 +137,8 @@ const alterConfigs = onEach<
 >()("resources", "responses", { isAllowed: mayUse(ALTER_CONFIGS), refuse: refusalOf });
 
 const alterReplicaLogDirs = guard<typeof alterReplicaLogDirsRequest, typeof alterReplicaLogDirsResponse>(
-  (request, { go, rights }) => {
-    if (rights.allow(ALTER_CLUSTER)) return go(request);
+  (request, { go, permissions }) => {
+    if (permissions.allow(ALTER_CLUSTER)) return go(request);
     const results = request.dirs.flatMap(({ topics }) =>
       topics.map(({ name: topicName, partitions }) => ({
         topicName,
@@ -154,15 +154,17 @@ const describeLogDirs = onCluster<typeof describeLogDirsRequest, typeof describe
   () => ({ errorCode: DENIED, results: [] }),
 );
 
-const electLeaders = guard<typeof electLeadersRequest, typeof electLeadersResponse>((request, { call, go, rights }) => {
-  if (rights.allow(ALTER_CLUSTER)) return go(request);
-  const replicaElectionResults = (request.topicPartitions ?? []).map(({ partitions, topic }) => ({
-    topic,
-    partitionResult: partitions.map((partitionId) => ({ partitionId, ...CLUSTER_DENIED })),
-  }));
-  // Version 0 has only per-partition error codes.
-  return call.version === 0 ? { replicaElectionResults } : { errorCode: DENIED, replicaElectionResults };
-});
+const electLeaders = guard<typeof electLeadersRequest, typeof electLeadersResponse>(
+  (request, { call, go, permissions }) => {
+    if (permissions.allow(ALTER_CLUSTER)) return go(request);
+    const replicaElectionResults = (request.topicPartitions ?? []).map(({ partitions, topic }) => ({
+      topic,
+      partitionResult: partitions.map((partitionId) => ({ partitionId, ...CLUSTER_DENIED })),
+    }));
+    // Version 0 has only per-partition error codes.
+    return call.version === 0 ? { replicaElectionResults } : { errorCode: DENIED, replicaElectionResults };
+  },
+);
 
 const alterPartitionReassignments = onCluster<
   typeof alterPartitionReassignmentsRequest,
@@ -201,8 +203,8 @@ const describeUserScramCredentials = onCluster<
 const alterUserScramCredentials = guard<
   typeof alterUserScramCredentialsRequest,
   typeof alterUserScramCredentialsResponse
->((request, { go, rights }) => {
-  if (rights.allow(ALTER_CLUSTER)) return go(request);
+>((request, { go, permissions }) => {
+  if (permissions.allow(ALTER_CLUSTER)) return go(request);
   const users = new Set([...request.deletions, ...request.upsertions].map(({ name }) => name));
   return { results: [...users].map((user) => ({ user, ...CLUSTER_DENIED })) };
 });
@@ -220,15 +222,15 @@ const updateFeatures = onCluster<typeof updateFeaturesRequest, typeof updateFeat
 
 /** Any client may list the brokers. Its authorized operations and Millrace's tags need a right on the cluster. */
 const describeCluster = guard<typeof describeClusterRequest, typeof describeClusterResponse>(
-  async (request, { call, go, rights }) => {
+  async (request, { call, go, permissions }) => {
     // Only a health check asks for fenced brokers, and other callers need not pay for a pass over the topics.
-    const hasHiddenTopics = request.includeFencedBrokers && hidesTopics(rights, call.services.store.image);
+    const hasHiddenTopics = request.includeFencedBrokers && hidesTopics(permissions, call.services.store.image);
     const whole = { ...(await go(request)), hasHiddenTopics };
-    const seesTags = rights.has(DESCRIBE_CLUSTER) || rights.has(ACT_IN_CLUSTER);
+    const seesTags = permissions.has(DESCRIBE_CLUSTER) || permissions.has(ACT_IN_CLUSTER);
     const response = seesTags ? whole : { ...whole, storeId: ZERO_UUID, machines: [], furtherBrokers: [] };
     if (!request.includeClusterAuthorizedOperations || response.errorCode !== ErrorCode.NONE) return response;
-    const clusterAuthorizedOperations = rights.has(DESCRIBE_CLUSTER)
-      ? narrowed(response.clusterAuthorizedOperations, rights, ResourceType.CLUSTER, CLUSTER_NAME)
+    const clusterAuthorizedOperations = permissions.has(DESCRIBE_CLUSTER)
+      ? narrowed(response.clusterAuthorizedOperations, permissions, ResourceType.CLUSTER, CLUSTER_NAME)
       : 0;
     return { ...response, clusterAuthorizedOperations };
   },

@@ -8,15 +8,15 @@ import { ACCESS } from "./table.ts";
 
 /** `nothing` holds the required fields of the error response, other than its code. */
 function forNodes(nothing: object = {}): Guard {
-  return (request, { go, rights }) =>
-    rights.allow(ACT_IN_CLUSTER)
+  return (request, { go, permissions }) =>
+    permissions.allow(ACT_IN_CLUSTER)
       ? go(request)
       : Promise.resolve({ errorCode: ErrorCode.CLUSTER_AUTHORIZATION_FAILED, ...nothing });
 }
 
 const describeCluster = guard<typeof describeClusterRequest, typeof describeClusterResponse>(
-  (request, { go, rights }) =>
-    rights.allow(ALTER_CLUSTER) ? go(request) : { ...CLUSTER_DENIED, clusterId: "", brokers: [] },
+  (request, { go, permissions }) =>
+    permissions.allow(ALTER_CLUSTER) ? go(request) : { ...CLUSTER_DENIED, clusterId: "", brokers: [] },
 );
 
 export const CONTROLLER_ACCESS = {

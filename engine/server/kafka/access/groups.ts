@@ -1,7 +1,7 @@
 /** Authorization for the group and committed offset APIs. */
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import type { MetadataImage } from "../../../cluster/metadata/image.ts";
-import type { Rights } from "../../security/authorizer.ts";
+import type { Permissions } from "../../security/authorizer.ts";
 import type { offsetCommitRequest, offsetCommitResponse } from "../../../core/wire/api/08_offset_commit.ts";
 import type { offsetFetchRequest, offsetFetchResponse } from "../../../core/wire/api/09_offset_fetch.ts";
 import type { findCoordinatorRequest, findCoordinatorResponse } from "../../../core/wire/api/10_find_coordinator.ts";
@@ -44,7 +44,7 @@ const { errorCode: NO_TOPIC } = TOPIC_DENIED;
 const NO_BYTES = new Uint8Array(0);
 
 const offsetCommit = guard<typeof offsetCommitRequest, typeof offsetCommitResponse>(
-  async (request, { call, go, rights }) => {
+  async (request, { call, go, permissions }) => {
     const refuse =
       (errorCode: ErrorCode) =>
       ({ name, partitions, topicId }: (typeof request.topics)[number]) => ({
@@ -52,9 +52,9 @@ const offsetCommit = guard<typeof offsetCommitRequest, typeof offsetCommitRespon
         topicId,
         partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode })),
       });
-    if (!rights.allow(READ_GROUP, request.groupId)) return { topics: request.topics.map(refuse(NO_GROUP)) };
+    if (!permissions.allow(READ_GROUP, request.groupId)) return { topics: request.topics.map(refuse(NO_GROUP)) };
     const { services } = call;
-    const topics = await eachAllowed(services, request.topics, mayUse(rights, READ_TOPIC, services.store.image), {
+    const topics = await eachAllowed(services, request.topics, mayUse(permissions, READ_TOPIC, services.store.image), {
       go: async (allowed) => (await go({ ...request, topics: allowed })).topics,
       refuse: refuse(NO_TOPIC),
     });
@@ -63,7 +63,7 @@ const offsetCommit = guard<typeof offsetCommitRequest, typeof offsetCommitRespon
 );
 
 /** An unknown topic id passes, so that the handler reports it. */
-export function mayUse(rights: Rights, need: typeof READ_TOPIC, image: MetadataImage) {
+export function mayUse(permissions: Permissions, need: typeof READ_TOPIC, image: MetadataImage) {
   return ({
     name,
     topicId,
@@ -72,7 +72,7 @@ export function mayUse(rights: Rights, need: typeof READ_TOPIC, image: MetadataI
     readonly topicId: Parameters<MetadataImage["topicById"]>[0];
   }): boolean => {
     const known = name === "" ? image.topicById(topicId)?.name : name;
-    return known === undefined || rights.allow(need, known);
+    return known === undefined || permissions.allow(need, known);
   };
 }
 
@@ -81,12 +81,12 @@ const MANY_GROUPS_SINCE = 8;
 const GROUP_ERROR_SINCE = 2;
 
 const offsetFetch = guard<typeof offsetFetchRequest, typeof offsetFetchResponse>(
-  async (request, { call, go, rights }) => {
+  async (request, { call, go, permissions }) => {
     if (call.version >= MANY_GROUPS_SINCE) {
       const groups = await forGroups(call.services.clock, everythingOnce(request.groups), (requested) =>
-        fetchOffsets(requested, call, rights, async (allowed) => {
-          const { groups: answered } = await go({ ...request, groups: [allowed] });
-          return answered![0]!;
+        fetchOffsets(requested, call, permissions, async (allowed) => {
+          const { groups: fetched } = await go({ ...request, groups: [allowed] });
+          return fetched![0]!;
         }),
       );
       return { groups };
@@ -94,7 +94,7 @@ const offsetFetch = guard<typeof offsetFetchRequest, typeof offsetFetchResponse>
     const { groupId } = request;
     const requested = request.topics?.map((topic) => ({ ...topic, topicId: NO_ID })) ?? null;
     const group = { groupId, memberId: null, memberEpoch: -1, topics: requested };
-    const { errorCode, topics } = await fetchOffsets(group, call, rights, async (allowed) => {
+    const { errorCode, topics } = await fetchOffsets(group, call, permissions, async (allowed) => {
       const response = await go({ ...request, topics: allowed.topics });
       return {
         groupId,
@@ -116,10 +116,10 @@ type RequestedTopic = NonNullable<RequestedGroup["topics"]>[number];
 async function fetchOffsets(
   requested: RequestedGroup,
   { services }: NodeCall,
-  rights: Rights,
+  permissions: Permissions,
   go: (allowed: RequestedGroup) => Promise<FetchedGroup>,
 ): Promise<FetchedGroup> {
-  if (!rights.allow(DESCRIBE_GROUP, requested.groupId))
+  if (!permissions.allow(DESCRIBE_GROUP, requested.groupId))
     return { groupId: requested.groupId, errorCode: NO_GROUP, topics: [] };
   const { image } = services.store;
   if (requested.topics === null) {
@@ -132,14 +132,14 @@ async function fetchOffsets(
       topicId?: typeof NO_ID | undefined;
     }): boolean => {
       const known = name === undefined || name === "" ? image.topicById(topicId ?? NO_ID)?.name : name;
-      return known !== undefined && rights.has(DESCRIBE_TOPIC, known);
+      return known !== undefined && permissions.has(DESCRIBE_TOPIC, known);
     };
     return { ...response, topics: await filterInTurns(services, response.topics, isVisible) };
   }
   const { allowed, refused } = await splitByPermission(
     services,
     requested.topics,
-    mayUse(rights, DESCRIBE_TOPIC, image),
+    mayUse(permissions, DESCRIBE_TOPIC, image),
   );
   // The handler runs even if no topic is left, because there may be a group-level error.
   const response = await go({ ...requested, topics: allowed });
@@ -164,12 +164,12 @@ const NOWHERE = { nodeId: -1, host: "", port: -1 } as const;
 const CoordinatorType = { GROUP: 0, TRANSACTION: 1, SHARE: 2 } as const;
 
 const findCoordinator = guard<typeof findCoordinatorRequest, typeof findCoordinatorResponse>(
-  async (request, { call, go, rights }) => {
+  async (request, { call, go, permissions }) => {
     const { keyType } = request;
     const isMany = call.version >= MANY_KEYS_SINCE;
     const keys = isMany ? request.coordinatorKeys : [request.key];
     const isOfShares = keyType === CoordinatorType.SHARE && call.version >= SHARE_SINCE;
-    if (isOfShares && keys.length > 0 && !rights.allow(ACT_IN_CLUSTER)) {
+    if (isOfShares && keys.length > 0 && !permissions.allow(ACT_IN_CLUSTER)) {
       return { coordinators: keys.map((key) => ({ key, ...NOWHERE, ...CLUSTER_DENIED })) };
     }
     const needs = new Map([
@@ -178,7 +178,7 @@ const findCoordinator = guard<typeof findCoordinatorRequest, typeof findCoordina
     ]);
     const need = needs.get(keyType);
     const denied = keyType === CoordinatorType.GROUP ? GROUP_DENIED : ID_DENIED;
-    const isAllowed = (key: string): boolean => need === undefined || rights.allow(need, key);
+    const isAllowed = (key: string): boolean => need === undefined || permissions.allow(need, key);
     if (!isMany) return isAllowed(request.key) ? go(request) : { ...NOWHERE, ...denied };
     const coordinators = await eachAllowed(call.services, keys, isAllowed, {
       go: async (coordinatorKeys) => (await go({ ...request, coordinatorKeys })).coordinators!,
@@ -188,31 +188,31 @@ const findCoordinator = guard<typeof findCoordinatorRequest, typeof findCoordina
   },
 );
 
-const joinGroup = guard<typeof joinGroupRequest, typeof joinGroupResponse>((request, { go, rights }) => {
-  if (rights.allow(READ_GROUP, request.groupId)) return go(request);
+const joinGroup = guard<typeof joinGroupRequest, typeof joinGroupResponse>((request, { go, permissions }) => {
+  if (permissions.allow(READ_GROUP, request.groupId)) return go(request);
   const { memberId } = request;
   return { errorCode: NO_GROUP, generationId: -1, protocolName: "", leader: "", memberId, members: [] };
 });
 
-const heartbeat = guard<typeof heartbeatRequest, typeof heartbeatResponse>((request, { go, rights }) =>
-  rights.allow(READ_GROUP, request.groupId) ? go(request) : { errorCode: NO_GROUP },
+const heartbeat = guard<typeof heartbeatRequest, typeof heartbeatResponse>((request, { go, permissions }) =>
+  permissions.allow(READ_GROUP, request.groupId) ? go(request) : { errorCode: NO_GROUP },
 );
 
-const leaveGroup = guard<typeof leaveGroupRequest, typeof leaveGroupResponse>((request, { go, rights }) =>
-  rights.allow(READ_GROUP, request.groupId) ? go(request) : { errorCode: NO_GROUP, members: [] },
+const leaveGroup = guard<typeof leaveGroupRequest, typeof leaveGroupResponse>((request, { go, permissions }) =>
+  permissions.allow(READ_GROUP, request.groupId) ? go(request) : { errorCode: NO_GROUP, members: [] },
 );
 
 const PROTOCOL_SINCE = 5;
 
-const syncGroup = guard<typeof syncGroupRequest, typeof syncGroupResponse>((request, { call, go, rights }) => {
+const syncGroup = guard<typeof syncGroupRequest, typeof syncGroupResponse>((request, { call, go, permissions }) => {
   const isIncomplete =
     call.version >= PROTOCOL_SINCE && (request.protocolType === null || request.protocolName === null);
   if (isIncomplete) return { errorCode: ErrorCode.INCONSISTENT_GROUP_PROTOCOL, assignment: NO_BYTES };
-  return rights.allow(READ_GROUP, request.groupId) ? go(request) : { errorCode: NO_GROUP, assignment: NO_BYTES };
+  return permissions.allow(READ_GROUP, request.groupId) ? go(request) : { errorCode: NO_GROUP, assignment: NO_BYTES };
 });
 
 const describeGroups = onEach<typeof describeGroupsRequest, typeof describeGroupsResponse>()("groups", "groups", {
-  isAllowed: (groupId, rights) => rights.allow(DESCRIBE_GROUP, groupId),
+  isAllowed: (groupId, permissions) => permissions.allow(DESCRIBE_GROUP, groupId),
   refuse: (groupId) => ({
     errorCode: NO_GROUP,
     groupId,
@@ -224,19 +224,21 @@ const describeGroups = onEach<typeof describeGroupsRequest, typeof describeGroup
   narrow: withGroupOperations,
 });
 
-const listGroups = guard<typeof listGroupsRequest, typeof listGroupsResponse>(async (request, { call, go, rights }) => {
-  const response = await go(request);
-  if (rights.has(DESCRIBE_CLUSTER)) return response;
-  const isVisible = ({ groupId }: { readonly groupId: string }) => rights.has(DESCRIBE_GROUP, groupId);
-  return { ...response, groups: await filterInTurns(call.services, response.groups, isVisible) };
-});
+const listGroups = guard<typeof listGroupsRequest, typeof listGroupsResponse>(
+  async (request, { call, go, permissions }) => {
+    const response = await go(request);
+    if (permissions.has(DESCRIBE_CLUSTER)) return response;
+    const isVisible = ({ groupId }: { readonly groupId: string }) => permissions.has(DESCRIBE_GROUP, groupId);
+    return { ...response, groups: await filterInTurns(call.services, response.groups, isVisible) };
+  },
+);
 
 const deleteGroups = guard<typeof deleteGroupsRequest, typeof deleteGroupsResponse>(
-  async (request, { call, go, rights }) => {
+  async (request, { call, go, permissions }) => {
     const results = await eachAllowed(
       call.services,
       once(request.groupsNames),
-      (groupId) => rights.allow(DELETE_GROUP, groupId),
+      (groupId) => permissions.allow(DELETE_GROUP, groupId),
       {
         go: async (groupsNames) => (await go({ ...request, groupsNames })).results,
         refuse: (groupId) => ({ groupId, errorCode: NO_GROUP }),
@@ -247,9 +249,9 @@ const deleteGroups = guard<typeof deleteGroupsRequest, typeof deleteGroupsRespon
 );
 
 const offsetDelete = guard<typeof offsetDeleteRequest, typeof offsetDeleteResponse>(
-  async (request, { call, go, rights }) => {
-    if (!rights.allow(DELETE_GROUP, request.groupId)) return { errorCode: NO_GROUP, topics: [] };
-    const mayRead = ({ name }: { readonly name: string }) => rights.allow(READ_TOPIC, name);
+  async (request, { call, go, permissions }) => {
+    if (!permissions.allow(DELETE_GROUP, request.groupId)) return { errorCode: NO_GROUP, topics: [] };
+    const mayRead = ({ name }: { readonly name: string }) => permissions.allow(READ_TOPIC, name);
     const { allowed, refused } = await splitByPermission(call.services, request.topics, mayRead);
     const response = await go({ ...request, topics: allowed });
     if (response.errorCode !== ErrorCode.NONE) return response;

@@ -1,13 +1,13 @@
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
-import type { Rights } from "../../security/authorizer.ts";
+import type { Permissions } from "../../security/authorizer.ts";
 import type { AnswerOf, NodeCall } from "../call.ts";
 import { requestTurn } from "../turns.ts";
 
 /** A guard's context. `go` calls the handler with the authorized part of the request. */
 export interface Guarded<Request, Response> {
   readonly call: NodeCall;
-  readonly rights: Rights;
+  readonly permissions: Permissions;
   readonly go: (request: Request) => Promise<Response>;
 }
 

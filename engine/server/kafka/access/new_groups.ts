@@ -63,7 +63,7 @@ import type {
   streamsGroupTopologyDescriptionUpdateRequest,
   streamsGroupTopologyDescriptionUpdateResponse,
 } from "../../../core/wire/api/93_streams_group_topology_description_update.ts";
-import type { Rights } from "../../security/authorizer.ts";
+import type { Permissions } from "../../security/authorizer.ts";
 import type { AnswerOf } from "../call.ts";
 import {
   ACT_IN_CLUSTER,
@@ -79,17 +79,17 @@ import type { DescribedGroup } from "./operations.ts";
 import { onCluster, onEach } from "./rows.ts";
 import type { ItemRule } from "./rows.ts";
 
-function mayDescribe(rights: Rights, topics: readonly string[] | null): boolean {
-  return topics === null || topics.every((topic) => rights.allow(DESCRIBE_TOPIC, topic));
+function mayDescribe(permissions: Permissions, topics: readonly string[] | null): boolean {
+  return topics === null || topics.every((topic) => permissions.allow(DESCRIBE_TOPIC, topic));
 }
 
 const subscribersHeartbeat = guard<
   typeof consumerGroupHeartbeatRequest | typeof shareGroupHeartbeatRequest,
   typeof consumerGroupHeartbeatResponse | typeof shareGroupHeartbeatResponse
->((request, { go, rights }) => {
+>((request, { go, permissions }) => {
   const nothing = { memberEpoch: 0, heartbeatIntervalMs: 0 };
-  if (!rights.allow(READ_GROUP, request.groupId)) return { ...GROUP_DENIED, ...nothing };
-  return mayDescribe(rights, request.subscribedTopicNames) ? go(request) : { ...TOPIC_DENIED, ...nothing };
+  if (!permissions.allow(READ_GROUP, request.groupId)) return { ...GROUP_DENIED, ...nothing };
+  return mayDescribe(permissions, request.subscribedTopicNames) ? go(request) : { ...TOPIC_DENIED, ...nothing };
 });
 
 interface Subtopology {
@@ -112,7 +112,7 @@ function topicsOf(
 }
 
 const streamsGroupHeartbeat = guard<typeof streamsGroupHeartbeatRequest, typeof streamsGroupHeartbeatResponse>(
-  (request, { go, rights }) => {
+  (request, { go, permissions }) => {
     const nothing = {
       memberId: "",
       memberEpoch: 0,
@@ -121,18 +121,18 @@ const streamsGroupHeartbeat = guard<typeof streamsGroupHeartbeatRequest, typeof 
       status: null,
       endpointInformationEpoch: 0,
     };
-    if (!rights.allow(READ_GROUP, request.groupId)) return { ...GROUP_DENIED, ...nothing };
+    if (!permissions.allow(READ_GROUP, request.groupId)) return { ...GROUP_DENIED, ...nothing };
     const topics = topicsOf(request.topology);
     // The handler rejects invalid and internal topic names.
     const isBad = topics.some((topic) => isInternalTopic(topic) || topicNameInvalidReason(topic) !== null);
-    return isBad || mayDescribe(rights, topics) ? go(request) : { ...TOPIC_DENIED, ...nothing };
+    return isBad || mayDescribe(permissions, topics) ? go(request) : { ...TOPIC_DENIED, ...nothing };
   },
 );
 
 const streamsGroupTopologyDescriptionUpdate = guard<
   typeof streamsGroupTopologyDescriptionUpdateRequest,
   typeof streamsGroupTopologyDescriptionUpdateResponse
->((request, { go, rights }) => (rights.allow(READ_GROUP, request.groupId) ? go(request) : GROUP_DENIED));
+>((request, { go, permissions }) => (permissions.allow(READ_GROUP, request.groupId) ? go(request) : GROUP_DENIED));
 
 const HIDDEN = {
   errorCode: TOPIC_DENIED.errorCode,
@@ -149,11 +149,11 @@ function describing<Group extends DescribedGroup>(
   topicsIn: (group: Group) => readonly string[],
 ): ItemRule<string, Group> {
   return {
-    isAllowed: (groupId, rights) => rights.allow(DESCRIBE_GROUP, groupId),
+    isAllowed: (groupId, permissions) => permissions.allow(DESCRIBE_GROUP, groupId),
     refuse: (groupId) => ({ ...denied, groupId }),
-    narrow: (group, rights) =>
-      mayDescribe(rights, [...new Set(topicsIn(group))])
-        ? withGroupOperations(group, rights)
+    narrow: (group, permissions) =>
+      mayDescribe(permissions, [...new Set(topicsIn(group))])
+        ? withGroupOperations(group, permissions)
         : { ...denied, ...HIDDEN, groupId: group.groupId },
   };
 }
@@ -188,8 +188,8 @@ const streamsGroupDescribe = onEach<typeof streamsGroupDescribeRequest, typeof s
 
 /** The handler authorizes the topic of each acknowledgement. */
 const shareAcknowledge = guard<typeof shareAcknowledgeRequest, typeof shareAcknowledgeResponse>(
-  (request, { go, rights }) => {
-    if (request.groupId === null || rights.allow(READ_GROUP, request.groupId)) return go(request);
+  (request, { go, permissions }) => {
+    if (request.groupId === null || permissions.allow(READ_GROUP, request.groupId)) return go(request);
     return { ...GROUP_DENIED, responses: [], nodeEndpoints: [] };
   },
 );
@@ -238,13 +238,13 @@ const readShareGroupStateSummary = onCluster<
 const describeShareGroupOffsets = guard<
   typeof describeShareGroupOffsetsRequest,
   typeof describeShareGroupOffsetsResponse
->(async (request, { call, go, rights }) => {
+>(async (request, { call, go, permissions }) => {
   type Group = AnswerOf<typeof describeShareGroupOffsetsResponse>["groups"][number];
   const refused = new Map<string, Group["topics"]>();
   const narrow = async (group: (typeof request.groups)[number]) => {
     if (group.topics === null) return group;
     const { allowed: topics, refused: others } = await splitByPermission(call.services, group.topics, ({ topicName }) =>
-      rights.allow(DESCRIBE_TOPIC, topicName),
+      permissions.allow(DESCRIBE_TOPIC, topicName),
     );
     if (others.length > 0) {
       refused.set(
@@ -268,13 +268,13 @@ const describeShareGroupOffsets = guard<
   const groups = await eachAllowed<(typeof request.groups)[number], Group>(
     call.services,
     request.groups,
-    ({ groupId }) => rights.allow(DESCRIBE_GROUP, groupId),
+    ({ groupId }) => permissions.allow(DESCRIBE_GROUP, groupId),
     {
       go: async (allowed) =>
         (await go({ ...request, groups: await Promise.all(allowed.map(narrow)) })).groups.map((group) => {
           if (group.errorCode !== ErrorCode.NONE) return group;
           const seen = all.has(group.groupId)
-            ? group.topics.filter(({ topicName }) => rights.has(DESCRIBE_TOPIC, topicName))
+            ? group.topics.filter(({ topicName }) => permissions.has(DESCRIBE_TOPIC, topicName))
             : group.topics;
           return { ...group, topics: [...seen, ...(refused.get(group.groupId) ?? [])] };
         }),
@@ -285,10 +285,10 @@ const describeShareGroupOffsets = guard<
 });
 
 const alterShareGroupOffsets = guard<typeof alterShareGroupOffsetsRequest, typeof alterShareGroupOffsetsResponse>(
-  async (request, { call, go, rights }) => {
-    if (!rights.allow(READ_GROUP, request.groupId)) return { ...GROUP_DENIED, responses: [] };
+  async (request, { call, go, permissions }) => {
+    if (!permissions.allow(READ_GROUP, request.groupId)) return { ...GROUP_DENIED, responses: [] };
     const split = await splitByPermission(call.services, request.topics, ({ topicName }) =>
-      rights.allow(READ_TOPIC, topicName),
+      permissions.allow(READ_TOPIC, topicName),
     );
     const response = await go({ ...request, topics: split.allowed });
     if (response.errorCode !== ErrorCode.NONE) return response;
@@ -303,10 +303,10 @@ const alterShareGroupOffsets = guard<typeof alterShareGroupOffsetsRequest, typeo
 );
 
 const deleteShareGroupOffsets = guard<typeof deleteShareGroupOffsetsRequest, typeof deleteShareGroupOffsetsResponse>(
-  async (request, { call, go, rights }) => {
-    if (!rights.allow(DELETE_GROUP, request.groupId)) return { ...GROUP_DENIED, responses: [] };
+  async (request, { call, go, permissions }) => {
+    if (!permissions.allow(DELETE_GROUP, request.groupId)) return { ...GROUP_DENIED, responses: [] };
     const split = await splitByPermission(call.services, request.topics, ({ topicName }) =>
-      rights.allow(READ_TOPIC, topicName),
+      permissions.allow(READ_TOPIC, topicName),
     );
     const response = await go({ ...request, topics: split.allowed });
     if (response.errorCode !== ErrorCode.NONE) return response;

@@ -16,12 +16,12 @@ import { ownerOf, withoutToken } from "../token_responses.ts";
 import { FREE, guard, filterInTurns } from "./guard.ts";
 
 const create = guard<typeof createDelegationTokenRequest, typeof createDelegationTokenResponse>(
-  (request, { call, go, rights }) => {
+  (request, { call, go, permissions }) => {
     // The handler's error takes precedence.
     if (!mayAskForTokens(call.principal)) return go(request);
     const owner = ownerOf(request, call);
     const name = formatPrincipal(owner);
-    if (name === formatPrincipal(call.principal) || rights.allow(CREATE_TOKENS_OF_USER, name)) {
+    if (name === formatPrincipal(call.principal) || permissions.allow(CREATE_TOKENS_OF_USER, name)) {
       return go(request);
     }
     return withoutToken(ErrorCode.DELEGATION_TOKEN_AUTHORIZATION_FAILED, owner, call);
@@ -29,7 +29,7 @@ const create = guard<typeof createDelegationTokenRequest, typeof createDelegatio
 );
 
 const describe = guard<typeof describeDelegationTokenRequest, typeof describeDelegationTokenResponse>(
-  async (request, { call: { principal, services }, go, rights }) => {
+  async (request, { call: { principal, services }, go, permissions }) => {
     const response = await go(request);
     const tokens = await filterInTurns(services, response.tokens, ({ tokenId }) => {
       // Older response versions omit the requester.
@@ -37,8 +37,8 @@ const describe = guard<typeof describeDelegationTokenRequest, typeof describeDel
       if (token === null) return false;
       return (
         partiesOf(token).includes(formatPrincipal(principal)) ||
-        rights.has(DESCRIBE_TOKEN, tokenId) ||
-        rights.has(DESCRIBE_TOKENS_OF_USER, token.owner)
+        permissions.has(DESCRIBE_TOKEN, tokenId) ||
+        permissions.has(DESCRIBE_TOKENS_OF_USER, token.owner)
       );
     });
     return { ...response, tokens };

@@ -23,7 +23,7 @@ import type {
   describeTopicPartitionsRequest,
   describeTopicPartitionsResponse,
 } from "../../../core/wire/api/75_describe_topic_partitions.ts";
-import type { Rights } from "../../security/authorizer.ts";
+import type { Permissions } from "../../security/authorizer.ts";
 import type { NodeCall } from "../call.ts";
 import {
   ACT_IN_CLUSTER,
@@ -45,7 +45,7 @@ import { onEach } from "./rows.ts";
 const { errorCode: DENIED } = TOPIC_DENIED;
 
 const listOffsets = onEach<typeof listOffsetsRequest, typeof listOffsetsResponse>()("topics", "topics", {
-  isAllowed: ({ name }, rights) => rights.allow(DESCRIBE_TOPIC, name),
+  isAllowed: ({ name }, permissions) => permissions.allow(DESCRIBE_TOPIC, name),
   refuse: ({ name, partitions }) => ({
     name,
     partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode: DENIED })),
@@ -55,27 +55,32 @@ const listOffsets = onEach<typeof listOffsetsRequest, typeof listOffsetsResponse
 const CREATION_IS_A_CHOICE_SINCE = 4;
 const TOPIC_IDS_SINCE = 12;
 
-const metadata = guard<typeof metadataRequest, typeof metadataResponse>(async (request, { call, go, rights }) => {
+const metadata = guard<typeof metadataRequest, typeof metadataResponse>(async (request, { call, go, permissions }) => {
   const { topics } = request;
   const isAll = topics === null || (topics.length === 0 && call.version === 0);
   const { refused, rest } = isAll
     ? { refused: [], rest: topics }
-    : await authorizeTopics(topics, request, call, rights);
+    : await authorizeTopics(topics, request, call, permissions);
   const response = await go({ ...request, topics: rest });
   // In version 0 an empty list means all topics, even if it is empty because every topic was denied.
   const isNothing = !isAll && rest?.length === 0;
   const isVisible = ({ name }: { readonly name: string | null }): boolean =>
-    !isAll || rights.has(DESCRIBE_TOPIC, name ?? "");
+    !isAll || permissions.has(DESCRIBE_TOPIC, name ?? "");
   const seen = isNothing ? [] : await filterInTurns(call.services, response.topics, isVisible);
   const described = await requestTurn(call.services.clock).map(seen, (topic) => ({
     ...topic,
-    topicAuthorizedOperations: narrowed(topic.topicAuthorizedOperations, rights, ResourceType.TOPIC, topic.name ?? ""),
+    topicAuthorizedOperations: narrowed(
+      topic.topicAuthorizedOperations,
+      permissions,
+      ResourceType.TOPIC,
+      topic.name ?? "",
+    ),
   }));
   return {
     ...response,
     topics: [...described, ...refused],
-    clusterAuthorizedOperations: rights.has(DESCRIBE_CLUSTER)
-      ? narrowed(response.clusterAuthorizedOperations, rights, ResourceType.CLUSTER, CLUSTER_NAME)
+    clusterAuthorizedOperations: permissions.has(DESCRIBE_CLUSTER)
+      ? narrowed(response.clusterAuthorizedOperations, permissions, ResourceType.CLUSTER, CLUSTER_NAME)
       : request.includeClusterAuthorizedOperations
         ? 0
         : response.clusterAuthorizedOperations,
@@ -89,15 +94,15 @@ async function authorizeTopics<Requested extends RequestedTopic>(
   topics: readonly Requested[],
   { allowAutoTopicCreation }: { readonly allowAutoTopicCreation: boolean },
   { services, version }: NodeCall,
-  rights: Rights,
+  permissions: Permissions,
 ) {
   const { clock, store } = services;
   const isCreated =
     store.config.flag("auto.create.topics.enable") &&
     (version < CREATION_IS_A_CHOICE_SINCE || allowAutoTopicCreation) &&
-    !rights.has(CREATE_IN_CLUSTER);
+    !permissions.has(CREATE_IN_CLUSTER);
   // The registry's leader asks the other replicas whether it was replaced.
-  const isRegistryPeer = (name: string) => name === SCHEMAS_TOPIC && rights.has(ACT_IN_CLUSTER);
+  const isRegistryPeer = (name: string) => name === SCHEMAS_TOPIC && permissions.has(ACT_IN_CLUSTER);
   const rest: Requested[] = [];
   const refused: {
     errorCode: ErrorCode;
@@ -120,8 +125,8 @@ async function authorizeTopics<Requested extends RequestedTopic>(
       });
     // The handler reports ids that are unknown, or unsupported in this version.
     if (known === undefined || (isById && version < TOPIC_IDS_SINCE)) rest.push(topic);
-    else if (!isRegistryPeer(known) && !rights.allow(DESCRIBE_TOPIC, known)) refuse(false);
-    else if (isCreated && store.image.topic(known) === undefined && !rights.allow(CREATE_TOPIC, known)) {
+    else if (!isRegistryPeer(known) && !permissions.allow(DESCRIBE_TOPIC, known)) refuse(false);
+    else if (isCreated && store.image.topic(known) === undefined && !permissions.allow(CREATE_TOPIC, known)) {
       refuse(isInternalTopic(known));
     } else rest.push(topic);
   });
@@ -137,13 +142,13 @@ const RECOVERY_DENIED = {
 
 const createTopics = onEach<typeof createTopicsRequest, typeof createTopicsResponse>()("topics", "topics", {
   // A recovery chooses the topic's ID and moves the cluster's producer IDs, which otherwise only nodes do.
-  isAllowed: (topic, rights) =>
-    (!isRecovered(topic) || rights.allow(ACT_IN_CLUSTER)) &&
-    (rights.has(CREATE_IN_CLUSTER) || rights.allow(CREATE_TOPIC, topic.name)),
+  isAllowed: (topic, permissions) =>
+    (!isRecovered(topic) || permissions.allow(ACT_IN_CLUSTER)) &&
+    (permissions.has(CREATE_IN_CLUSTER) || permissions.allow(CREATE_TOPIC, topic.name)),
   refuse: (topic) => ({ name: topic.name, ...(isRecovered(topic) ? RECOVERY_DENIED : CREATION_DENIED) }),
-  narrow: (topic, rights) => {
+  narrow: (topic, permissions) => {
     const { errorCode, errorMessage, name, topicId } = topic;
-    if (errorCode !== ErrorCode.NONE || rights.has(DESCRIBE_TOPIC_CONFIGS, name)) return topic;
+    if (errorCode !== ErrorCode.NONE || permissions.has(DESCRIBE_TOPIC_CONFIGS, name)) return topic;
     return { name, topicId, errorCode, errorMessage, configs: [], topicConfigErrorCode: DENIED };
   },
 });
@@ -151,9 +156,9 @@ const createTopics = onEach<typeof createTopicsRequest, typeof createTopicsRespo
 const NAMES_AND_IDS_SINCE = 6;
 
 const deleteTopics = guard<typeof deleteTopicsRequest, typeof deleteTopicsResponse>(
-  async (request, { call, go, rights }) => {
+  async (request, { call, go, permissions }) => {
     const { image, config } = call.services.store;
-    if (!config.flag("delete.topic.enable") || rights.has(DELETE_IN_CLUSTER)) return go(request);
+    if (!config.flag("delete.topic.enable") || permissions.has(DELETE_IN_CLUSTER)) return go(request);
     const byName = call.version < NAMES_AND_IDS_SINCE;
     const requested: RequestedTopic[] = byName
       ? request.topicNames.map((name) => ({ name, topicId: ZERO_UUID }))
@@ -162,8 +167,8 @@ const deleteTopics = guard<typeof deleteTopicsRequest, typeof deleteTopicsRespon
     const isAllowed = (topic: RequestedTopic): boolean => {
       const known = nameOf(topic);
       if (known === undefined) return true; // an id that no topic has, or will have
-      if (topic.name !== null && !rights.allow(DESCRIBE_TOPIC, known)) return false;
-      return rights.allow(DELETE_TOPIC, known);
+      if (topic.name !== null && !permissions.allow(DESCRIBE_TOPIC, known)) return false;
+      return permissions.allow(DELETE_TOPIC, known);
     };
     const responses = await eachAllowed(call.services, requested, isAllowed, {
       go: async (allowed) => {
@@ -172,7 +177,7 @@ const deleteTopics = guard<typeof deleteTopicsRequest, typeof deleteTopicsRespon
       },
       refuse: (topic) => {
         const known = nameOf(topic)!;
-        if (!rights.has(DESCRIBE_TOPIC, known)) return { ...topic, ...TOPIC_DENIED };
+        if (!permissions.has(DESCRIBE_TOPIC, known)) return { ...topic, ...TOPIC_DENIED };
         // This must not reach the handler, because the topic could be created in the meantime.
         const outcome = image.topic(known) === undefined ? UNKNOWN_TOPIC_NAME : TOPIC_DENIED;
         return { ...topic, ...outcome, name: known };
@@ -183,7 +188,7 @@ const deleteTopics = guard<typeof deleteTopicsRequest, typeof deleteTopicsRespon
 );
 
 const deleteRecords = onEach<typeof deleteRecordsRequest, typeof deleteRecordsResponse>()("topics", "topics", {
-  isAllowed: ({ name }, rights) => rights.allow(DELETE_TOPIC, name),
+  isAllowed: ({ name }, permissions) => permissions.allow(DELETE_TOPIC, name),
   refuse: ({ name, partitions }) => ({
     name,
     partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, lowWatermark: -1, errorCode: DENIED })),
@@ -194,7 +199,7 @@ const offsetForLeaderEpoch = onEach<typeof offsetForLeaderEpochRequest, typeof o
   "topics",
   "topics",
   {
-    isAllowed: ({ topic }, rights) => rights.has(ACT_IN_CLUSTER) || rights.allow(DESCRIBE_TOPIC, topic),
+    isAllowed: ({ topic }, permissions) => permissions.has(ACT_IN_CLUSTER) || permissions.allow(DESCRIBE_TOPIC, topic),
     refuse: ({ partitions, topic }) => ({
       topic,
       partitions: partitions.map(({ partition }) => ({ partition, errorCode: DENIED })),
@@ -206,7 +211,7 @@ const createPartitions = onEach<typeof createPartitionsRequest, typeof createPar
   "topics",
   "results",
   {
-    isAllowed: ({ name }, rights) => rights.allow(ALTER_TOPIC, name),
+    isAllowed: ({ name }, permissions) => permissions.allow(ALTER_TOPIC, name),
     refuse: ({ name }) => ({ name, errorCode: DENIED, errorMessage: null }),
   },
 );
@@ -215,7 +220,7 @@ const describeProducers = onEach<typeof describeProducersRequest, typeof describ
   "topics",
   "topics",
   {
-    isAllowed: ({ name }, rights) => rights.allow(READ_TOPIC, name),
+    isAllowed: ({ name }, permissions) => permissions.allow(READ_TOPIC, name),
     refuse: ({ name, partitionIndexes }) => ({
       name,
       partitions: partitionIndexes.map((partitionIndex) => ({ ...TOPIC_DENIED, partitionIndex, activeProducers: [] })),
@@ -224,9 +229,9 @@ const describeProducers = onEach<typeof describeProducersRequest, typeof describ
 );
 
 const describeTopicPartitions = guard<typeof describeTopicPartitionsRequest, typeof describeTopicPartitionsResponse>(
-  async (request, { call, go, rights }) => {
+  async (request, { call, go, permissions }) => {
     // The handler authorizes "all topics" as it fills the page, so that a page costs only what it holds.
-    const isAllowed = ({ name }: { readonly name: string }): boolean => rights.allow(DESCRIBE_TOPIC, name);
+    const isAllowed = ({ name }: { readonly name: string }): boolean => permissions.allow(DESCRIBE_TOPIC, name);
     const { allowed, refused: denied } = await splitByPermission(call.services, request.topics, isAllowed);
     const refused = denied.map(({ name }) => ({
       errorCode: DENIED,
@@ -241,7 +246,7 @@ const describeTopicPartitions = guard<typeof describeTopicPartitionsRequest, typ
       ...topic,
       topicAuthorizedOperations: narrowed(
         topic.topicAuthorizedOperations,
-        rights,
+        permissions,
         ResourceType.TOPIC,
         topic.name ?? "",
       ),

@@ -37,25 +37,29 @@ const { errorCode: NO_GROUP } = GROUP_DENIED;
 const { errorCode: NO_TOPIC } = TOPIC_DENIED;
 const { errorCode: NO_CLUSTER } = CLUSTER_DENIED;
 
-const initProducerId = guard<typeof initProducerIdRequest, typeof initProducerIdResponse>((request, { go, rights }) => {
-  const { enable2Pc, transactionalId } = request;
-  const refuse = (errorCode: ErrorCode) => ({ errorCode, producerId: -1, producerEpoch: -1 });
-  if (transactionalId !== null) {
+const initProducerId = guard<typeof initProducerIdRequest, typeof initProducerIdResponse>(
+  (request, { go, permissions }) => {
+    const { enable2Pc, transactionalId } = request;
+    const refuse = (errorCode: ErrorCode) => ({ errorCode, producerId: -1, producerEpoch: -1 });
+    if (transactionalId !== null) {
+      const isAllowed =
+        permissions.allow(WRITE_ID, transactionalId) &&
+        (!enable2Pc || permissions.allow(TWO_PHASE_ID, transactionalId));
+      return isAllowed ? go(request) : refuse(NO_ID);
+    }
+    // WRITE on any topic permits idempotent writes (KIP-679).
     const isAllowed =
-      rights.allow(WRITE_ID, transactionalId) && (!enable2Pc || rights.allow(TWO_PHASE_ID, transactionalId));
-    return isAllowed ? go(request) : refuse(NO_ID);
-  }
-  // WRITE on any topic permits idempotent writes (KIP-679).
-  const isAllowed = rights.has(IDEMPOTENT_WRITE) || rights.hasSomewhere(WRITE_TOPIC) || rights.allow(IDEMPOTENT_WRITE);
-  return isAllowed ? go(request) : refuse(NO_CLUSTER);
-});
+      permissions.has(IDEMPOTENT_WRITE) || permissions.hasSomewhere(WRITE_TOPIC) || permissions.allow(IDEMPOTENT_WRITE);
+    return isAllowed ? go(request) : refuse(NO_CLUSTER);
+  },
+);
 
 const MANY_SINCE = 4;
 
 const addPartitionsToTxn = guard<typeof addPartitionsToTxnRequest, typeof addPartitionsToTxnResponse>(
-  (request, { call, go, rights }) => {
+  (request, { call, go, permissions }) => {
     // Only brokers send these versions.
-    if (call.version >= MANY_SINCE) return rights.allow(ACT_IN_CLUSTER) ? go(request) : { errorCode: NO_CLUSTER };
+    if (call.version >= MANY_SINCE) return permissions.allow(ACT_IN_CLUSTER) ? go(request) : { errorCode: NO_CLUSTER };
     const topics = request.v3AndBelowTopics;
     const responseWith = (codeOf: (name: string, index: number) => ErrorCode) => ({
       resultsByTopicV3AndBelow: topics.map(({ name, partitions }) => ({
@@ -66,9 +70,9 @@ const addPartitionsToTxn = guard<typeof addPartitionsToTxnRequest, typeof addPar
         })),
       })),
     });
-    if (!rights.allow(WRITE_ID, request.v3AndBelowTransactionalId)) return responseWith(() => NO_ID);
+    if (!permissions.allow(WRITE_ID, request.v3AndBelowTransactionalId)) return responseWith(() => NO_ID);
     const denied = new Set(
-      topics.map(({ name }) => name).filter((name) => isInternalTopic(name) || !rights.allow(WRITE_TOPIC, name)),
+      topics.map(({ name }) => name).filter((name) => isInternalTopic(name) || !permissions.allow(WRITE_TOPIC, name)),
     );
     if (denied.size === 0) return go(request);
     // One denied topic fails the whole request.
@@ -82,19 +86,19 @@ const addPartitionsToTxn = guard<typeof addPartitionsToTxnRequest, typeof addPar
 );
 
 const addOffsetsToTxn = guard<typeof addOffsetsToTxnRequest, typeof addOffsetsToTxnResponse>(
-  (request, { go, rights }) => {
-    if (!rights.allow(WRITE_ID, request.transactionalId)) return { errorCode: NO_ID };
-    return rights.allow(READ_GROUP, request.groupId) ? go(request) : { errorCode: NO_GROUP };
+  (request, { go, permissions }) => {
+    if (!permissions.allow(WRITE_ID, request.transactionalId)) return { errorCode: NO_ID };
+    return permissions.allow(READ_GROUP, request.groupId) ? go(request) : { errorCode: NO_GROUP };
   },
 );
 
-const endTxn = guard<typeof endTxnRequest, typeof endTxnResponse>((request, { go, rights }) =>
-  rights.allow(WRITE_ID, request.transactionalId) ? go(request) : { errorCode: NO_ID },
+const endTxn = guard<typeof endTxnRequest, typeof endTxnResponse>((request, { go, permissions }) =>
+  permissions.allow(WRITE_ID, request.transactionalId) ? go(request) : { errorCode: NO_ID },
 );
 
 const writeTxnMarkers = guard<typeof writeTxnMarkersRequest, typeof writeTxnMarkersResponse>(
-  (request, { go, rights }) => {
-    if (rights.has(ALTER_CLUSTER) || rights.allow(ACT_IN_CLUSTER)) return go(request);
+  (request, { go, permissions }) => {
+    if (permissions.has(ALTER_CLUSTER) || permissions.allow(ACT_IN_CLUSTER)) return go(request);
     const markers = request.markers.map(({ producerId, topics }) => ({
       producerId,
       topics: topics.map(({ name, partitionIndexes }) => ({
@@ -107,7 +111,7 @@ const writeTxnMarkers = guard<typeof writeTxnMarkersRequest, typeof writeTxnMark
 );
 
 const txnOffsetCommit = guard<typeof txnOffsetCommitRequest, typeof txnOffsetCommitResponse>(
-  async (request, { call, go, rights }) => {
+  async (request, { call, go, permissions }) => {
     const refuse =
       (errorCode: ErrorCode) =>
       ({ name, partitions, topicId }: (typeof request.topics)[number]) => ({
@@ -115,10 +119,10 @@ const txnOffsetCommit = guard<typeof txnOffsetCommitRequest, typeof txnOffsetCom
         topicId,
         partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode })),
       });
-    if (!rights.allow(WRITE_ID, request.transactionalId)) return { topics: request.topics.map(refuse(NO_ID)) };
-    if (!rights.allow(READ_GROUP, request.groupId)) return { topics: request.topics.map(refuse(NO_GROUP)) };
+    if (!permissions.allow(WRITE_ID, request.transactionalId)) return { topics: request.topics.map(refuse(NO_ID)) };
+    if (!permissions.allow(READ_GROUP, request.groupId)) return { topics: request.topics.map(refuse(NO_GROUP)) };
     const { services } = call;
-    const topics = await eachAllowed(services, request.topics, mayUse(rights, READ_TOPIC, services.store.image), {
+    const topics = await eachAllowed(services, request.topics, mayUse(permissions, READ_TOPIC, services.store.image), {
       go: async (allowed) => (await go({ ...request, topics: allowed })).topics,
       refuse: refuse(NO_TOPIC),
     });
@@ -130,20 +134,20 @@ const describeTransactions = onEach<typeof describeTransactionsRequest, typeof d
   "transactionalIds",
   "transactionStates",
   {
-    isAllowed: (id, rights) => rights.allow(DESCRIBE_ID, id),
+    isAllowed: (id, permissions) => permissions.allow(DESCRIBE_ID, id),
     refuse: (transactionalId) => undescribed(transactionalId, NO_ID),
-    narrow: (state, rights) => ({
+    narrow: (state, permissions) => ({
       ...state,
-      topics: state.topics.filter(({ topic }) => rights.has(DESCRIBE_TOPIC, topic)),
+      topics: state.topics.filter(({ topic }) => permissions.has(DESCRIBE_TOPIC, topic)),
     }),
   },
 );
 
 const listTransactions = guard<typeof listTransactionsRequest, typeof listTransactionsResponse>(
-  async (request, { call, go, rights }) => {
+  async (request, { call, go, permissions }) => {
     const responseWith = await go(request);
     const isVisible = ({ transactionalId }: { readonly transactionalId: string }) =>
-      rights.has(DESCRIBE_ID, transactionalId);
+      permissions.has(DESCRIBE_ID, transactionalId);
     return {
       ...responseWith,
       transactionStates: await filterInTurns(call.services, responseWith.transactionStates, isVisible),

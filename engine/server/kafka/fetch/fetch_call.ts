@@ -224,12 +224,12 @@ export class FetchCall implements Patience {
   #encode(): void {
     this.#enter("encoding");
     const response = new FetchResponse(this.#terms, this.#plan.planned);
-    if (this.#plan.planned.length <= FETCHED_AT_ONCE_PARTITIONS_MAX) this.#answer(response);
-    else this.#after(response.encodeInTurns(), (reply) => this.#answer(reply));
+    if (this.#plan.planned.length <= FETCHED_AT_ONCE_PARTITIONS_MAX) this.#respond(response);
+    else this.#after(response.encodeInTurns(), (reply) => this.#respond(reply));
   }
 
-  #answer(reply: Reply): void {
-    this.#enter("answered");
+  #respond(reply: Reply): void {
+    this.#enter("responded");
     this.#call.answer(reply);
   }
 

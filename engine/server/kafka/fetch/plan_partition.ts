@@ -103,12 +103,12 @@ function find({ call, usesTopicIds }: FetchTerms, fetched: FetchPartition, mayOp
 
 /** At each look: who loses the right in the middle of a session gets nothing more. */
 function isAllowed(terms: FetchTerms, fetched: FetchPartition, partition: Partition | undefined): boolean {
-  const { call, replicaId, rights, usesTopicIds } = terms;
-  if (rights === null) return true;
-  if (replicaId >= 0) return rights.allow(ACT_IN_CLUSTER);
-  if (replicaId === DEBUGGING_REPLICA_ID && rights.allow(ACT_IN_CLUSTER)) return true;
+  const { call, replicaId, permissions, usesTopicIds } = terms;
+  if (permissions === null) return true;
+  if (replicaId >= 0) return permissions.allow(ACT_IN_CLUSTER);
+  if (replicaId === DEBUGGING_REPLICA_ID && permissions.allow(ACT_IN_CLUSTER)) return true;
   const name = partition?.topic ?? (usesTopicIds ? topicOf(call, fetched)?.name : fetched.topic);
-  return name === undefined || rights.allow(READ_TOPIC, name);
+  return name === undefined || permissions.allow(READ_TOPIC, name);
 }
 
 /** No other is worth waiting for, and a fetch whose time is up must still tell why it is absent. */

@@ -19,7 +19,7 @@ import { isPressed, topicOf } from "./terms.ts";
 import type { FetchTerms } from "./terms.ts";
 
 type Response = InputOf<typeof fetchResponse>;
-type PartitionAnswer = Response["responses"][number]["partitions"][number];
+type PartitionResponse = Response["responses"][number]["partitions"][number];
 type RecordSource = Pick<GatheredRecords, "recordsOf">;
 
 const LEADER_HINT_SINCE = 12;
@@ -38,7 +38,7 @@ const FROM_FILES: RecordSource = {
 export class FetchResponse implements Reply {
   readonly #terms: FetchTerms;
   #planned: readonly Planned[];
-  readonly #topics: { topic: string; topicId: Uuid; partitions: PartitionAnswer[] }[] = [];
+  readonly #topics: { topic: string; topicId: Uuid; partitions: PartitionResponse[] }[] = [];
 
   constructor(terms: FetchTerms, planned: readonly Planned[]) {
     this.#terms = terms;
@@ -100,8 +100,8 @@ export class FetchResponse implements Reply {
   }
 
   #leaders(): ReadonlySet<number> {
-    const answers = this.#topics.values().flatMap(({ partitions }) => partitions);
-    return new Set(answers.map(({ currentLeader }) => currentLeader?.leaderId ?? -1));
+    const partitionResponses = this.#topics.values().flatMap(({ partitions }) => partitions);
+    return new Set(partitionResponses.map(({ currentLeader }) => currentLeader?.leaderId ?? -1));
   }
 
   #add(some: readonly Planned[], gathered: RecordSource): void {
@@ -115,14 +115,14 @@ export class FetchResponse implements Reply {
         if (isIncremental) session.rotate(fetched);
       }
       const { topic, topicId } = fetched;
-      const answer = this.#answerOf(planned, gathered);
+      const partitionResponse = this.#responseOf(planned, gathered);
       const last = this.#topics.at(-1);
-      if (last?.topic === topic && last.topicId === topicId) last.partitions.push(answer);
-      else this.#topics.push({ topic, topicId, partitions: [answer] });
+      if (last?.topic === topic && last.topicId === topicId) last.partitions.push(partitionResponse);
+      else this.#topics.push({ topic, topicId, partitions: [partitionResponse] });
     }
   }
 
-  #answerOf(planned: Planned, gathered: RecordSource): PartitionAnswer {
+  #responseOf(planned: Planned, gathered: RecordSource): PartitionResponse {
     const { diverging, errorCode, fetched, partition, plan, preferred } = planned;
     const { call, replicaId } = this.#terms;
     const { replicationThrottle, store } = call.services;
@@ -132,7 +132,7 @@ export class FetchResponse implements Reply {
       traffic.bytesOut += plan?.byteCount ?? 0;
       if (errorCode !== ErrorCode.NONE) traffic.failedFetches++;
     } else if (plan !== null) replicationThrottle.sent(partition!, plan.byteCount, replicaId);
-    const answer: PartitionAnswer = {
+    const partitionResponse: PartitionResponse = {
       partitionIndex: fetched.index,
       errorCode,
       highWatermark: plan?.highWatermark ?? -1,
@@ -142,11 +142,16 @@ export class FetchResponse implements Reply {
       records: plan === null ? NO_RECORDS : gathered.recordsOf(plan.ranges, plan.byteCount),
       preferredReadReplica: preferred ?? -1,
     };
-    if (call.version < LEADER_HINT_SINCE || (!isMisled(planned) && diverging === null)) return answer;
+    if (call.version < LEADER_HINT_SINCE || (!isMisled(planned) && diverging === null)) return partitionResponse;
     // KIP-951: who leads instead, as far as this node knows.
     const topic = topicOf(call, fetched);
     const currentLeader = isMisled(planned) ? currentLeaderOf(call.services, topic, fetched.index) : undefined;
-    return { ...answer, currentLeader, divergingEpoch: diverging ?? undefined, mustStartOver: planned.mustStartOver };
+    return {
+      ...partitionResponse,
+      currentLeader,
+      divergingEpoch: diverging ?? undefined,
+      mustStartOver: planned.mustStartOver,
+    };
   }
 }
 

@@ -1,7 +1,7 @@
 /** What a fetch can be doing, and the pure decision of what it does next. */
 
 /**
- *   decoding -> planning -> encoding -> answered          any stage -> abandoned
+ *   decoding -> planning -> encoding -> responded         any stage -> abandoned
  *                 |   ^
  *                 v   |
  *     opening, loading, downloading, parked
@@ -15,7 +15,7 @@ export type FetchStage =
   /** It has its last plan. A response for thousands of partitions is encoded in turns. */
   | "encoding"
   /** Its connection has the response. */
-  | "answered"
+  | "responded"
   /** Its connection has closed, or it has failed. It watches nothing, and sends nothing. */
   | "abandoned";
 
@@ -37,8 +37,8 @@ export const NEXT_STAGES: Readonly<Record<FetchStage, readonly FetchStage[]>> = 
   loading: ["planning", "abandoned"],
   downloading: ["planning", "abandoned"],
   parked: ["planning", "abandoned"],
-  encoding: ["answered", "abandoned"],
-  answered: [],
+  encoding: ["responded", "abandoned"],
+  responded: [],
   abandoned: [],
 };
 

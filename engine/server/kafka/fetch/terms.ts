@@ -1,11 +1,11 @@
-/** Who asks, and within which limits: all that is settled once a fetch request is decoded. */
+/** Who asks, and within which limits: all that is known once a fetch request is decoded. */
 import type { TopicImage } from "../../../cluster/metadata/image.ts";
 import { TOPIC_NAME_LENGTH_MAX } from "../../../core/model/limits.ts";
 import type { fetchRequest } from "../../../core/wire/api/01_fetch.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
 import type { Stepwise } from "../../../core/base/steps.ts";
 import type { Isolation } from "../../../storage/read/log_source.ts";
-import type { Rights } from "../../security/authorizer.ts";
+import type { Permissions } from "../../security/authorizer.ts";
 import { ACT_IN_CLUSTER, READ_TOPIC } from "../../security/needs.ts";
 import type { Call } from "../call.ts";
 import type { FetchContext, FetchPartition, FetchSession, IsReadable } from "../fetch_session.ts";
@@ -16,7 +16,7 @@ export interface FetchTerms {
   readonly call: Call;
   readonly context: FetchContext;
   /** Null: everybody may read everything. */
-  readonly rights: Rights | null;
+  readonly permissions: Permissions | null;
   readonly usesTopicIds: boolean;
   readonly isolation: Isolation;
   /** Below 0: a consumer asks. */
@@ -52,7 +52,7 @@ export function openTerms(call: Call, request: FetchRequest, draft?: FetchSessio
   return {
     call,
     context,
-    rights: access === null ? null : access.rightsOf(call),
+    permissions: access === null ? null : access.permissionsOf(call),
     usesTopicIds,
     isolation,
     replicaId,
@@ -87,7 +87,7 @@ function replicaIdOf({ version }: Call, request: FetchRequest): number {
 }
 
 function isFollower(call: Call, replicaId: number): boolean {
-  return replicaId >= 0 && call.services.access?.rightsOf(call).has(ACT_IN_CLUSTER) !== false;
+  return replicaId >= 0 && call.services.access?.permissionsOf(call).has(ACT_IN_CLUSTER) !== false;
 }
 
 function readableBy(call: Call, isOfFollower: boolean): IsReadable {
@@ -95,6 +95,6 @@ function readableBy(call: Call, isOfFollower: boolean): IsReadable {
     // A follower may hear of a topic before this node does.
     if (isOfFollower) return named.topic.length <= TOPIC_NAME_LENGTH_MAX;
     const found = topicOf(call, named);
-    return found !== undefined && call.services.access?.rightsOf(call).has(READ_TOPIC, found.name) !== false;
+    return found !== undefined && call.services.access?.permissionsOf(call).has(READ_TOPIC, found.name) !== false;
   };
 }

@@ -58,7 +58,7 @@ async function handle(request: ValueOf<typeof consumerGroupHeartbeatRequest>, ca
 }
 
 function asked(request: ValueOf<typeof consumerGroupHeartbeatRequest>, call: Call): HeartbeatRequest {
-  const rights = call.services.access?.rightsOf(call);
+  const rights = call.services.access?.permissionsOf(call);
   return {
     ...(rights !== undefined && { isSeen: (topic) => rights.has(DESCRIBE_TOPIC, topic) }),
     groupId: request.groupId,

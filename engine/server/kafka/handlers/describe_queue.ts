@@ -39,7 +39,7 @@ async function handle(request: ValueOf<typeof describeQueueRequest>, call: Call)
   if ((isOfState ? queueOfState : queueOf)(topic.name) === null) {
     return refused(ErrorCode.INVALID_TOPIC_EXCEPTION, "it has no such jobs of a queue");
   }
-  if (!isOfState && access?.rightsOf(call).allow(DESCRIBE_GROUP, topic.name) === false) {
+  if (!isOfState && access?.permissionsOf(call).allow(DESCRIBE_GROUP, topic.name) === false) {
     return refused(ErrorCode.GROUP_AUTHORIZATION_FAILED);
   }
   await store.partitions.openLongLogs([[topic, request.partition]]);

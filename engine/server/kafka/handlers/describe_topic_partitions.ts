@@ -51,7 +51,7 @@ async function handle(request: Request, call: Call): Promise<Response> {
   const topics: Topic[] = [];
   const isAll = request.topics.length === 0;
   const names = await (isAll ? topicNamesInOrder(call.services, image) : namedInOrder(request, call));
-  const rights = isAll ? access?.rightsOf(call) : undefined;
+  const rights = isAll ? access?.permissionsOf(call) : undefined;
   const turn = requestTurn(clock);
   for (let at = placeOf(names, from?.topicName ?? ""); at < names.length; at++) {
     if (turn.isOver) await turn.next();

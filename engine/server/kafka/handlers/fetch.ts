@@ -8,7 +8,7 @@
  * - It is answered when there are minBytes, its limits leave out a partition's records, or a partition has an error or
  *   diverged from the client (KIP-595); and with what there is when maxWaitMs have passed, the peer ended its side, or
  *   the broker stops.
- * - Sessions (KIP-227) from version 7: an incremental answer leaves out partitions without news. Topic
+ * - Sessions (KIP-227) from version 7: an incremental response leaves out partitions without news. Topic
  *   ids instead of names from version 13.
  * - read_committed ends at the last stable offset and names aborted transactions.
  * - A leader epoch that is not this broker's is FENCED_LEADER_EPOCH or UNKNOWN_LEADER_EPOCH (KIP-320).

@@ -115,7 +115,7 @@ function answerOne(
   if (typeof partition === "number") return failed(asked, partition);
   switch (timestamp) {
     case LATEST: {
-      const isOfFollower = replicaId >= 0 && call.services.access?.rightsOf(call).has(ACT_IN_CLUSTER) !== false;
+      const isOfFollower = replicaId >= 0 && call.services.access?.permissionsOf(call).has(ACT_IN_CLUSTER) !== false;
       if (isOfFollower) return found(asked, -1, partition.log.logEndOffset, partition.leaderEpoch, call);
       if (partition.leadership?.hasReachedEpoch === false) return failed(asked, notAvailable(call));
       const end = isCommitted ? partition.lastStableOffset : partition.highWatermark;
@@ -137,7 +137,7 @@ function answerOne(
 
 /** Where the records of this replica begin or end, leader or not, for a broker that repairs its own. */
 function storedOffset(topic: string, { partitionIndex, timestamp }: Asked, call: Call): Offset | null {
-  if (call.services.access?.rightsOf(call).has(ACT_IN_CLUSTER) === false) return null;
+  if (call.services.access?.permissionsOf(call).has(ACT_IN_CLUSTER) === false) return null;
   const log = call.services.store.partitions.find(topic, partitionIndex)?.log;
   if (log?.isOpen !== true) return null;
   if (timestamp === EARLIEST_LOCAL) return log.front.missingBelow ?? log.localStartOffset;

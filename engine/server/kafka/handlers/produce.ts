@@ -27,7 +27,8 @@
  * - After a producer's first batch got a retriable error, its later ones are OUT_OF_ORDER_SEQUENCE_NUMBER
  *   until that batch comes again: see first_batches.ts.
  * - A topic that validates schema ids refuses a batch with INVALID_RECORD if one record has no valid id.
- * - An erasure record or an expiry from a user without Delete is TOPIC_AUTHORIZATION_FAILED: see erasure_rights.ts.
+ * - An erasure record or an expiry from a user without Delete is TOPIC_AUTHORIZATION_FAILED: see
+ *   erasure_permissions.ts.
  * - An append that is not durable within the request's timeout is REQUEST_TIMED_OUT; it may still be.
  */
 import { ZERO_UUID } from "../../../core/base/uuid.ts";
@@ -58,12 +59,12 @@ import type { Writer } from "../../../core/wire/writer.ts";
 import { NO_ANSWER } from "../../net/exchange.ts";
 import type { Expiry } from "../../net/exchange.ts";
 import { failCall } from "../call.ts";
-import type { Rights } from "../../security/authorizer.ts";
+import type { Permissions } from "../../security/authorizer.ts";
 import type { Call, Reply, ServedApi } from "../call.ts";
 import { WRITE_ID, WRITE_TOPIC } from "../../security/needs.ts";
 import { currentLeaderOf, leadersOf, whyMissing } from "../cluster_view.ts";
 import type { NodeAnswer } from "../cluster_view.ts";
-import { mayNotErase, refusalOfErasures } from "../erasure_rights.ts";
+import { mayNotErase, refusalOfErasures } from "../erasure_permissions.ts";
 import { isFirstBatch, producerOf } from "../first_batches.ts";
 import { UNVERIFIED, verifyTransaction } from "./produce_verification.ts";
 import type { Verdict, Verdicts } from "./produce_verification.ts";
@@ -165,7 +166,7 @@ class ProduceCall implements Reply, Expiry {
 
   start(asked: PiecedProduceRequest): void {
     const { caller, services: { access, store: { partitions } } } = this.#call;
-    const request = access === null ? asked : this.#allowedOf(asked, access.rightsOf(this.#call));
+    const request = access === null ? asked : this.#allowedOf(asked, access.permissionsOf(this.#call));
     this.#call.write = "queued";
     const opening = partitions.mayHaveLongLogsToOpen ? partitions.openLongLogs(this.#named(request)) : null;
     const ready = opening === null ? this.#prepare(request) : Promise.all([opening, caller.produceHold]);
@@ -223,7 +224,7 @@ class ProduceCall implements Reply, Expiry {
   }
 
   /** Answers the topics to which the client may not write, before anybody asks whether they exist. */
-  #allowedOf(request: PiecedProduceRequest, rights: Rights): PiecedProduceRequest {
+  #allowedOf(request: PiecedProduceRequest, rights: Permissions): PiecedProduceRequest {
     const { topicData, transactionalId } = request;
     const byId = this.#call.version >= TOPIC_IDS_SINCE;
     // As most are: the next one is told from it by a comparison or two.
@@ -559,7 +560,7 @@ class ProduceCall implements Reply, Expiry {
   }
 
   #endUnanswered(): void {
-    this.#call.services.requestMeter?.answered(this.#call);
+    this.#call.services.requestMeter?.responded(this.#call);
     if (!this.#hasErrors()) return;
     for (const answer of this.#answers()) {
       if (answer.errorCode === ErrorCode.NONE) continue;

@@ -19,7 +19,7 @@ export const registryForward = servedApi(
       status: 0,
       body: new Uint8Array(0),
     });
-    if (access?.rightsOf(call).allow(ACT_IN_CLUSTER) === false) {
+    if (access?.permissionsOf(call).allow(ACT_IN_CLUSTER) === false) {
       return failed(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, "forwarding needs ClusterAction on the cluster");
     }
     if (registry === null) return failed(ErrorCode.NOT_COORDINATOR, "the leader has no registry yet");

@@ -28,12 +28,12 @@ export const replicaDigests = servedApi(
 );
 
 async function handle(request: Request, call: Call): Promise<Response> {
-  const rights = call.services.access?.rightsOf(call);
-  if (rights?.allow(DESCRIBE_CLUSTER) === false) {
+  const permissions = call.services.access?.permissionsOf(call);
+  if (permissions?.allow(DESCRIBE_CLUSTER) === false) {
     return refusal(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, "this user needs Describe on the cluster");
   }
   // A digest lets its reader test guesses about a record.
-  if (rights?.allow(READ_TOPIC, request.topic) === false) {
+  if (permissions?.allow(READ_TOPIC, request.topic) === false) {
     return refusal(ErrorCode.TOPIC_AUTHORIZATION_FAILED, "this user needs Read on the topic");
   }
   const isRange = request.from >= 0 && request.from <= request.to;

@@ -1,4 +1,4 @@
-/** ReplicaStream (1002): connects a LeaderStream to a follower's connection. It needs a replica fetch's rights. */
+/** ReplicaStream (1002): connects a LeaderStream to a follower's connection. It needs a replica fetch's permissions. */
 import { LeaderStream } from "../../../cluster/replication/stream/leader_stream.ts";
 import type { PlannedFrame, StreamRequest } from "../../../cluster/replication/stream/leader_stream.ts";
 import { ErrorCode, errorName } from "../../../core/model/error_code.ts";
@@ -52,7 +52,7 @@ function refusalOf(call: Call): ErrorCode {
 }
 
 function isAllowed(call: Call): boolean {
-  return call.services.access?.rightsOf(call).allow(ACT_IN_CLUSTER) ?? true;
+  return call.services.access?.permissionsOf(call).allow(ACT_IN_CLUSTER) ?? true;
 }
 
 function open(first: Call, request: StreamRequest): LeaderStream {

@@ -24,7 +24,8 @@ export const sealedSegments = servedApi(
 
 async function handle(request: ValueOf<typeof sealedSegmentsRequest>, call: Call): Promise<Response> {
   const { access, store } = call.services;
-  if (access?.rightsOf(call).allow(ACT_IN_CLUSTER) === false) return nothing(ErrorCode.CLUSTER_AUTHORIZATION_FAILED);
+  if (access?.permissionsOf(call).allow(ACT_IN_CLUSTER) === false)
+    return nothing(ErrorCode.CLUSTER_AUTHORIZATION_FAILED);
   const partition = store.partitions.findById(request.topicId, request.partition);
   // A log with a leadership has followers, so the leader has learned of the reassignment.
   const isLed = (): boolean => partition?.leaderEpoch === request.leaderEpoch && partition.leadership !== null;

@@ -128,7 +128,7 @@ class ShareFetchCall implements Reply {
     if (!hasShareGroups(this.#call)) return [ErrorCode.UNSUPPORTED_VERSION];
     if (groupId === null) return [ErrorCode.INVALID_REQUEST, "Invalid group id in the request."];
     const { access } = this.#call.services;
-    if (access !== null && !access.rightsOf(this.#call).allow(READ_GROUP, groupId)) {
+    if (access !== null && !access.permissionsOf(this.#call).allow(READ_GROUP, groupId)) {
       return [ErrorCode.GROUP_AUTHORIZATION_FAILED];
     }
     if (!isMemberId(memberId)) return [ErrorCode.INVALID_REQUEST, "Invalid member id in the request."];

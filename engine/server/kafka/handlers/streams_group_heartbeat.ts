@@ -124,9 +124,9 @@ function heartbeatFrom(request: Request, call: Call): StreamsHeartbeatRequest | 
 }
 
 function creationPermission(call: Call): Pick<StreamsHeartbeatRequest, "mayCreate"> {
-  const rights = call.services.access?.rightsOf(call);
-  if (rights === undefined) return {};
-  return { mayCreate: (topic) => rights.has(CREATE_IN_CLUSTER) || rights.allow(CREATE_TOPIC, topic) };
+  const permissions = call.services.access?.permissionsOf(call);
+  if (permissions === undefined) return {};
+  return { mayCreate: (topic) => permissions.has(CREATE_IN_CLUSTER) || permissions.allow(CREATE_TOPIC, topic) };
 }
 
 const NOTHING = {

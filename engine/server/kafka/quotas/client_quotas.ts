@@ -28,7 +28,7 @@ const OF_BROKERS: ReadonlySet<string> = new Set(["WriteTxnMarkers", "ReplicaStre
 /** Whether `charge` does not throttle the request. Consumer fetches are charged with their response. */
 function isExempt(call: NodeCall): boolean {
   if (!OF_BROKERS.has(call.api.name)) return call.api.key === FETCH;
-  return call.services.access?.rightsOf(call).has(ACT_IN_CLUSTER) !== false;
+  return call.services.access?.permissionsOf(call).has(ACT_IN_CLUSTER) !== false;
 }
 
 interface Limited<Meter> {

@@ -107,7 +107,7 @@ export class GroupCommit implements JournaledLog, SyncOwner {
   }
 
   /** The files themselves have everything, so no journal needs this log. */
-  get isSettled(): boolean {
+  get isSynced(): boolean {
     return this.isDurable && this.#files.size === 0 && this.syncedOffset === this.#queue.writtenOffset;
   }
 
@@ -304,7 +304,7 @@ export class GroupCommit implements JournaledLog, SyncOwner {
     const moved = endOffset > this.syncedOffset;
     this.#queue.synced(endOffset);
     if (!isJournaled && endOffset > this.#recoveryPoint) this.#recoveryPoint = endOffset;
-    // The next sync first: the device need not wait for what the answers cost.
+    // The next sync first: the device need not wait for what the responses cost.
     if (this.#isRequested && this.#mayStart) this.#start();
     if (moved) this.#options.onSynced();
     flushed?.resolve();

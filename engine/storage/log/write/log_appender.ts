@@ -57,13 +57,13 @@ export class LogAppender {
 
   /**
    * Whether the batch must go through `prepareNow` or `prepare` before it is appended, because its records
-   * are compressed, or its topic wants another codec. `isOwn`: its head can be believed.
+   * are compressed, or its topic wants another codec. `isOwn`: its header can be trusted.
    */
   needsPreparation(records: readonly Uint8Array[], isOwn = false): boolean {
     return preparationOf(this.#log.config, records[0]!, isOwn) !== "none";
   }
 
-  /** Judges a small batch. What it returns is for `appendAsLeader`; null: `prepare` has to do it. */
+  /** Evaluates a small batch. What it returns is for `appendAsLeader`; null: `prepare` has to do it. */
   prepareNow(records: readonly Uint8Array[], isOwn = false, scanned?: ScannedBatch): Prepared | null {
     const preparation = preparationOf(this.#log.config, records[0]!, isOwn);
     if (preparation === "none") return { ok: true, records, scanned };
@@ -131,14 +131,14 @@ export class LogAppender {
     const unavailable = this.#refuseNow(source);
     if (unavailable !== null) return this.#refuse(unavailable);
     const { clock, scan } = this.#environment;
-    const head = records[0]!;
+    const firstChunk = records[0]!;
     const batchBytes = totalBytes(records);
     const nowMs = clock.wallMs();
     const rules = { config: this.#log.config, source, nowMs, expiry: this.#environment.expiry };
-    const early = refuseByHeader(head, batchBytes, rules);
+    const early = refuseByHeader(firstChunk, batchBytes, rules);
     if (early !== null) return this.#refuse(early);
     const reason = scanned?.readInto(scan) ?? scans().scanBatch(records, scan);
-    const plan = planAppend(reason, scan, head[MAGIC_AT] ?? -1, batchBytes, rules);
+    const plan = planAppend(reason, scan, firstChunk[MAGIC_AT] ?? -1, batchBytes, rules);
     if (!plan.ok) return this.#refuse(blameEveryRecord(plan, records, rules));
     let marker: EndTransactionMarker | null = null;
     if (scan.producerId >= 0) {
@@ -146,7 +146,7 @@ export class LogAppender {
         marker = endTransactionMarker(joined(records, batchBytes), 0, batchBytes);
       }
       const verdict = this.#checkProducer(records, source, marker, guard, transactionVersion);
-      if (verdict?.kind === "duplicate") return this.#answerDuplicate(verdict);
+      if (verdict?.kind === "duplicate") return this.#resultOfDuplicate(verdict);
       if (verdict?.kind === "refused") {
         return this.#refuse(refusal(verdict.errorCode, verdict.message));
       }
@@ -161,7 +161,7 @@ export class LogAppender {
       nowMs,
     );
     if (fault !== null) return this.#refuse(refusedByDisk(fault));
-    stampBatch(head, 0, baseOffset, leaderEpoch);
+    stampBatch(firstChunk, 0, baseOffset, leaderEpoch);
     if (plan.rewritesHeader) rewriteHeader(records, plan);
     return this.#store(records, batchBytes, baseOffset, plan, marker, source === "client");
   }
@@ -245,8 +245,8 @@ export class LogAppender {
     return findOriginal(this.#environment, this.#parts.segments.all, { batch: scan, records, offsetMax }) ?? verdict;
   }
 
-  /** The answer to the first time, and not before the first time was settled. */
-  #answerDuplicate(duplicate: DuplicateBatch): AppendResult {
+  /** The result of the first append, and not before that one is durable. */
+  #resultOfDuplicate(duplicate: DuplicateBatch): AppendResult {
     const isStamped = this.#log.config.messageTimestampType === "LogAppendTime";
     return new Appended(
       {

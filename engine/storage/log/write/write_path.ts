@@ -66,7 +66,7 @@ export class WritePath {
 
   /** Nothing is under way, and the files themselves are durable, so that `release` loses nothing. */
   get isQuiet(): boolean {
-    return this.writer.isQuiet && this.commit.isSettled && !this.aids.isSyncingIndexes && !this.appender.hasRefusedCopy;
+    return this.writer.isQuiet && this.commit.isSynced && !this.aids.isSyncingIndexes && !this.appender.hasRefusedCopy;
   }
 
   release(): WriteState {

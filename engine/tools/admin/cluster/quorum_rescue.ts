@@ -22,7 +22,7 @@ import { parseServerProperties } from "../../shell/server_properties.ts";
 
 const WARNING = `This makes one controller the only one, with the metadata that it has.
 
-Lost may be: topics, configs and rights that were made or changed shortly before the others died, and were not
+Lost may be: topics, configs and ACLs that were made or changed shortly before the others died, and were not
 here yet. Records stay where they are. A partition that has no replica in sync left gets a leader by
 \`millrace elect-leaders --election-type unclean --all-topic-partitions\`, which may lose its last records.
 

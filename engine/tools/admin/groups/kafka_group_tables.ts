@@ -27,10 +27,10 @@ const WIDTHS: Readonly<Record<string, Width>> = {
 };
 
 /** Any table with a row for each partition. */
-export function kafkaPartitionsTable(head: readonly string[], rows: readonly (readonly string[])[]): string {
+export function kafkaPartitionsTable(header: readonly string[], rows: readonly (readonly string[])[]): string {
   return paddedTable(
-    head.map((title) => WIDTHS[title] ?? 15),
-    [head, ...rows],
+    header.map((title) => WIDTHS[title] ?? 15),
+    [header, ...rows],
   );
 }
 

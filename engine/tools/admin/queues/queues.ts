@@ -103,7 +103,7 @@ async function list(queues: readonly (QueueHandle | null)[], flags: Flags, termi
   const rows: (QueueCounts & { readonly queue: string })[] = [];
   for (const queue of queues) if (queue !== null) rows.push({ queue: queue.name, ...(await queue.counts()) });
   const columns = ["queue", "waiting", "delayed", "running", "dead"] as const;
-  const head = columns.map((column) => column.toUpperCase());
+  const header = columns.map((column) => column.toUpperCase());
   const cells = rows.map((row) => columns.map((column) => String(row[column])));
-  terminal.out(flags.switch("json") ? `${JSON.stringify(rows)}\n` : tableText(head, cells));
+  terminal.out(flags.switch("json") ? `${JSON.stringify(rows)}\n` : tableText(header, cells));
 }

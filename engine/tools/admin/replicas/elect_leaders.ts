@@ -116,12 +116,12 @@ async function elect(
   const kind = election.type.toUpperCase();
   const names = (some: typeof results) => some.map(({ partition, topic }) => `${topic}-${partition}`).join(", ");
   const elected = results.filter((result) => result.elected);
-  const settled = results.filter((result) => !result.elected && result.error === null);
+  const unneeded = results.filter((result) => !result.elected && result.error === null);
   if (elected.length > 0) {
     terminal.out(`Successfully completed leader election (${kind}) for partitions ${names(elected)}\n`);
   }
-  if (settled.length > 0) {
-    terminal.out(`Valid replica already elected for partitions ${names(settled)}\n`);
+  if (unneeded.length > 0) {
+    terminal.out(`Valid replica already elected for partitions ${names(unneeded)}\n`);
   }
   if (results.length === 0 && flags.script === null) terminal.out("No partition needs this election.\n");
   for (const result of failed) {

@@ -83,7 +83,7 @@ export class RegistryClient {
 
   /**
    * Whether TOPIC-key exists, even soft-deleted, and may be read. It is cached, because a reader asks for each record.
-   * The last answer stays in use while the registry is unavailable.
+   * The last response stays in use while the registry is unavailable.
    */
   hasKeySubject(topic: string): Promise<boolean> {
     const known = this.#keySubjects.get(topic);

@@ -205,7 +205,7 @@ export function table<Row>(
   resort = () => {},
 ): Child {
   if (rows.length === 0) return h("p.card.empty", {}, empty);
-  const head = h(
+  const header = h(
     "tr",
     {},
     columns.map((column) => titleOf(column, resort)),
@@ -217,7 +217,7 @@ export function table<Row>(
       columns.map(({ cell, look = "" }) => h("td", { className: look }, cell(row))),
     ),
   );
-  return h("div.card.scrolls", {}, h("table", {}, h("thead", {}, head), h("tbody", {}, body)));
+  return h("div.card.scrolls", {}, h("table", {}, h("thead", {}, header), h("tbody", {}, body)));
 }
 
 function titleOf<Row>({ look = "", sort, title }: Column<Row>, resort: () => void): Child {

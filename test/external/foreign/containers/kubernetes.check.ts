@@ -148,8 +148,8 @@ describe.skipIf(WHY_NOT !== null)("the chart in Kubernetes", () => {
 
   test("outside clients write and read with their own certificate, SASL and ACLs", async () => {
     await millrace("topics", "--create", "--topic", "orders", "--partitions", "10");
-    const rights = ["--producer", "--consumer", "--topic", "orders", "--group", "g"];
-    await millrace("acls", "--add", "--allow-principal", "User:app.1", ...rights);
+    const permissions = ["--producer", "--consumer", "--topic", "orders", "--group", "g"];
+    await millrace("acls", "--add", "--allow-principal", "User:app.1", ...permissions);
     const properties = `security.protocol=SASL_SSL
       sasl.mechanism=PLAIN
       sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="app.1" password="made-up";

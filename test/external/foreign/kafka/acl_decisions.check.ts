@@ -91,7 +91,7 @@ test.skipIf(WHY_NOT !== null)(
 /** Returns how many decisions were compared. */
 async function compare(chance: Chance, rounds: number): Promise<number> {
   const lines: string[] = [];
-  const ours: { readonly about: string; readonly answer: string }[] = [];
+  const ours: { readonly about: string; readonly response: string }[] = [];
   for (let round = 0; round < rounds; round++) {
     const isOpen = chance.is(0.3);
     const acls = Array.from({ length: chance.below(12) }, () => randomAclWithRanges(chance));
@@ -128,14 +128,14 @@ async function compare(chance: Chance, rounds: number): Promise<number> {
         ? index.isAllowedOnAny({ principal, host }, type, action)
         : includesOperation(index.allowed({ principal, host }, type, name), action);
       lines.push(asked);
-      ours.push({ about: [...stored, `open: ${isOpen}`, asked].join("\n"), answer: isAllowed ? "yes" : "no" });
+      ours.push({ about: [...stored, `open: ${isOpen}`, asked].join("\n"), response: isAllowed ? "yes" : "no" });
     }
   }
   const input = `${lines.join("\n")}\n`;
   const { stdout } = await kafkaTool(join(import.meta.dir, "Decisions.java"), [], { input, timeoutMs: TIMEOUT_MS });
   const theirs = stdout.trimEnd().split("\n");
   expect(theirs.length).toBe(ours.length);
-  const different = ours.filter(({ answer }, at) => answer !== theirs[at]);
+  const different = ours.filter(({ response }, at) => response !== theirs[at]);
   expect(different.slice(0, 3)).toEqual([]);
   expect(different.length).toBe(0);
   return ours.length;

@@ -16,7 +16,7 @@ import { LoopFileSystem, whyNoLoopDevices } from "../../../support/programs/bloc
 import { startController } from "../../../support/programs/kafka_cluster.ts";
 import { millrace } from "../../../support/programs/millrace.ts";
 import { Program, hasProgram } from "../../../support/programs/process.ts";
-import { Seat } from "../../../support/programs/seat.ts";
+import { BrokerSlot } from "../../../support/programs/broker_slot.ts";
 import { whyNoKafka } from "../../../support/kafka/kafka.ts";
 
 const TIMEOUT_MS = 900_000;
@@ -36,8 +36,8 @@ const TOPIC = "spread";
 const PARTITIONS = 6;
 const COMMON = { "broker.heartbeat.interval.ms": "500", "replica.lag.time.max.ms": "5000" };
 
-async function ask<Response>(seat: Seat, question: (client: Client) => Promise<Response>): Promise<Response> {
-  const client = await Client.connect({ host: "127.0.0.1", port: seat.port, clientId: "look" });
+async function ask<Response>(slot: BrokerSlot, question: (client: Client) => Promise<Response>): Promise<Response> {
+  const client = await Client.connect({ host: "127.0.0.1", port: slot.port, clientId: "look" });
   try {
     return await question(client);
   } finally {
@@ -45,21 +45,21 @@ async function ask<Response>(seat: Seat, question: (client: Client) => Promise<R
   }
 }
 
-const partitionsAt = (seat: Seat) =>
-  ask(seat, async (client) => {
+const partitionsAt = (slot: BrokerSlot) =>
+  ask(slot, async (client) => {
     const asked = { topics: [{ name: TOPIC }], allowAutoTopicCreation: false };
     const { topics } = await client.call({ request: metadataRequest, response: metadataResponse }, asked);
     return topics[0]!.partitions.toSorted((one, other) => one.partitionIndex - other.partitionIndex);
   });
 type Partition = Awaited<ReturnType<typeof partitionsAt>>[number];
 
-async function until(seat: Seat, holds: (partition: Partition, index: number) => boolean): Promise<void> {
-  while (!(await partitionsAt(seat)).every(holds)) await Bun.sleep(LOOK_MS);
+async function until(slot: BrokerSlot, holds: (partition: Partition, index: number) => boolean): Promise<void> {
+  while (!(await partitionsAt(slot)).every(holds)) await Bun.sleep(LOOK_MS);
 }
 
 /** Returns each log directory's error code and its partitions of the topic. */
-const directoriesOf = (seat: Seat) =>
-  ask(seat, async (client) => {
+const directoriesOf = (slot: BrokerSlot) =>
+  ask(slot, async (client) => {
     const calls = { request: describeLogDirsRequest, response: describeLogDirsResponse };
     const { results } = await client.call(calls, { topics: null });
     return results.map(({ errorCode, topics }) => ({
@@ -76,8 +76,8 @@ test.skipIf(WHY_NOT !== null)(
   "a disk that dies costs its leaders, and no record",
   async () => {
     const controller = await startController(root, { ...COMMON, "broker.session.timeout.ms": "3000" });
-    const theirs = await Seat.create(root, controller, 1, COMMON);
-    const ours = await Seat.create(root, controller, 2, {
+    const theirs = await BrokerSlot.create(root, controller, 1, COMMON);
+    const ours = await BrokerSlot.create(root, controller, 2, {
       ...COMMON,
       "log.dirs": `${root}/sound,${disk!.mountPoint}/data`,
     });

@@ -28,7 +28,7 @@ import {
 import { javaCommand, obtainJava } from "../../conformance/java/obtain.ts";
 import { startController } from "../../../support/programs/kafka_cluster.ts";
 import { Program } from "../../../support/programs/process.ts";
-import { Seat } from "../../../support/programs/seat.ts";
+import { BrokerSlot } from "../../../support/programs/broker_slot.ts";
 import type { ServingKind } from "../../../support/programs/serving.ts";
 import { whyNoKafka } from "../../../support/kafka/kafka.ts";
 
@@ -124,8 +124,8 @@ class Clients {
   }
 }
 
-async function ask<Response>(seat: Seat, question: (client: Client) => Promise<Response>): Promise<Response> {
-  const client = await Client.connect({ host: "127.0.0.1", port: seat.port, clientId: "look" });
+async function ask<Response>(slot: BrokerSlot, question: (client: Client) => Promise<Response>): Promise<Response> {
+  const client = await Client.connect({ host: "127.0.0.1", port: slot.port, clientId: "look" });
   try {
     return await question(client);
   } finally {
@@ -133,15 +133,15 @@ async function ask<Response>(seat: Seat, question: (client: Client) => Promise<R
   }
 }
 
-const topicsAt = (seat: Seat) =>
-  ask(seat, async (client) => {
+const topicsAt = (slot: BrokerSlot) =>
+  ask(slot, async (client) => {
     const { topics } = await client.call({ request: metadataRequest, response: metadataResponse }, { topics: null });
     return topics;
   });
 type Topics = Awaited<ReturnType<typeof topicsAt>>;
 
-async function until(seat: Seat, holds: (topics: Topics) => boolean): Promise<void> {
-  while (!holds(await topicsAt(seat))) await Bun.sleep(LOOK_MS);
+async function until(slot: BrokerSlot, holds: (topics: Topics) => boolean): Promise<void> {
+  while (!holds(await topicsAt(slot))) await Bun.sleep(LOOK_MS);
 }
 
 /** Returns the coordinator topics whose preferred leader is this broker. */
@@ -151,30 +151,30 @@ const isWhole = (topics: Topics) =>
   topics.every(({ partitions }) => partitions.every(({ isrNodes }) => isrNodes.length === 3)) &&
   Object.entries(COORDINATORS).every(([topic, [first]]) => leaderOf(topics, topic) === first);
 
-async function orderCoordinators(seat: Seat): Promise<void> {
+async function orderCoordinators(slot: BrokerSlot): Promise<void> {
   const topics = Object.entries(COORDINATORS).map(([name, replicas]) => ({
     name,
     partitions: [{ partitionIndex: 0, replicas: [...replicas] }],
   }));
   const calls = { request: alterPartitionReassignmentsRequest, response: alterPartitionReassignmentsResponse };
-  const { errorCode, responses } = await ask(seat, (client) => client.call(calls, { topics }));
+  const { errorCode, responses } = await ask(slot, (client) => client.call(calls, { topics }));
   expect([errorCode, ...responses.flatMap(({ partitions }) => partitions.map((one) => one.errorCode))]).toEqual([
     0, 0, 0, 0,
   ]);
 }
 
 /** Returns each group's members and epochs. The epochs change if a coordinator loses state. */
-const groupsAt = (seat: Seat) =>
-  ask(seat, async (client) => {
+const groupsAt = (slot: BrokerSlot) =>
+  ask(slot, async (client) => {
     const consumers = { request: consumerGroupDescribeRequest, response: consumerGroupDescribeResponse };
     const shares = { request: shareGroupDescribeRequest, response: shareGroupDescribeResponse };
     const streams = { request: streamsGroupDescribeRequest, response: streamsGroupDescribeResponse };
-    const answers = await Promise.all([
+    const responses = await Promise.all([
       client.call(consumers, { groupIds: ["workers"], includeAuthorizedOperations: false }),
       client.call(shares, { groupIds: ["sharers"], includeAuthorizedOperations: false }),
       client.call(streams, { groupIds: ["counter"], includeAuthorizedOperations: false }),
     ]);
-    return answers.map(({ groups: [group] }) => ({
+    return responses.map(({ groups: [group] }) => ({
       state: group!.groupState,
       epoch: group!.groupEpoch,
       members: group!.members.map(({ memberEpoch, memberId }) => `${memberId} ${memberEpoch}`).sort(),
@@ -182,9 +182,9 @@ const groupsAt = (seat: Seat) =>
   });
 
 /** Waits until every member has its target assignment. */
-async function settledGroups(seat: Seat): ReturnType<typeof groupsAt> {
+async function settledGroups(slot: BrokerSlot): ReturnType<typeof groupsAt> {
   for (;;) {
-    const groups = await groupsAt(seat);
+    const groups = await groupsAt(slot);
     if (groups.every(({ state }) => state === "Stable")) return groups;
     await Bun.sleep(LOOK_MS);
   }
@@ -194,40 +194,40 @@ test.skipIf(WHY_NOT !== null)(
   "faults of both kinds of brokers reach no client",
   async () => {
     const controller = await startController(root, CONTROLLER);
-    const seats = await Promise.all([1, 2, 3].map((id) => Seat.create(root, controller, id, COMMON)));
-    const [one, two, three] = seats as [Seat, Seat, Seat];
+    const slots = await Promise.all([1, 2, 3].map((id) => BrokerSlot.create(root, controller, id, COMMON)));
+    const [one, two, three] = slots as [BrokerSlot, BrokerSlot, BrokerSlot];
     await Promise.all([one.start("kafka"), two.start("millrace"), three.start("millrace")]);
-    const clients = await Clients.start(seats.map(({ address }) => address).join(), join(root, "state"));
+    const clients = await Clients.start(slots.map(({ address }) => address).join(), join(root, "state"));
 
     /** Waits for recovery as another broker sees it, because `away` may still have stale metadata. */
-    const settle = async (away: Seat): Promise<void> => {
+    const settle = async (away: BrokerSlot): Promise<void> => {
       await until(
-        seats.find((each) => each !== away)!,
+        slots.find((each) => each !== away)!,
         isWhole,
       );
       await clients.goOn();
     };
     /** Freezes a broker, and runs `meanwhile` once its coordinators have moved to the others. */
-    const freeze = async (seat: Seat, meanwhile: () => Promise<void>): Promise<void> => {
-      seat.freeze();
+    const freeze = async (slot: BrokerSlot, meanwhile: () => Promise<void>): Promise<void> => {
+      slot.freeze();
       await Promise.all([
         Bun.sleep(FREEZE_MS),
         (async () => {
-          const other = seats.find((each) => each !== seat)!;
-          await until(other, (topics) => ofBroker(seat.id).every((topic) => leaderOf(topics, topic) !== seat.id));
+          const other = slots.find((each) => each !== slot)!;
+          await until(other, (topics) => ofBroker(slot.id).every((topic) => leaderOf(topics, topic) !== slot.id));
           await meanwhile();
         })(),
       ]);
-      seat.thaw();
-      await settle(seat);
+      slot.thaw();
+      await settle(slot);
     };
-    const stop = async (seat: Seat, next: ServingKind = seat.kind!): Promise<void> => {
-      await seat.stop();
-      await seat.start(next);
+    const stop = async (slot: BrokerSlot, next: ServingKind = slot.kind!): Promise<void> => {
+      await slot.stop();
+      await slot.start(next);
     };
-    const kill = async (seat: Seat): Promise<void> => {
-      await seat.kill();
-      await seat.start(seat.kind!);
+    const kill = async (slot: BrokerSlot): Promise<void> => {
+      await slot.kill();
+      await slot.start(slot.kind!);
     };
 
     await orderCoordinators(two);

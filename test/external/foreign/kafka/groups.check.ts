@@ -10,7 +10,7 @@ import { Millrace, recover } from "../../../support/programs/millrace.ts";
 import { Program } from "../../../support/programs/process.ts";
 import { beatOf, commitAll, joinOf, joinTwice, pair, STORIES, syncOf, tellGroups, Teller } from "./group_stories.ts";
 import type { Json } from "./group_stories.ts";
-import { HEARTBEAT_PROPERTIES, HEARTBEAT_STORIES } from "./heartbeat_stories.ts";
+import { HEARTBEAT_PROPERTIES, HEARTBEAT_SCENARIOS } from "./heartbeat_scenarios.ts";
 import { formatKafka, Kafka, whyNoKafka } from "../../../support/kafka/kafka.ts";
 
 const TIMEOUT_MS = 900_000;
@@ -94,7 +94,7 @@ describe.skipIf(WHY_NOT !== null)("classic groups beside Kafka's", () => {
 
       for (const [name, tell] of stories) test(name, () => compare(tell), TIMEOUT_MS);
       if (!isSmall) test("the list of them all", () => compare(tellGroups), TIMEOUT_MS);
-      for (const [name, tell] of Object.entries(isSmall ? {} : HEARTBEAT_STORIES)) {
+      for (const [name, tell] of Object.entries(isSmall ? {} : HEARTBEAT_SCENARIOS)) {
         test(name, () => compare(tell), TIMEOUT_MS);
       }
     });

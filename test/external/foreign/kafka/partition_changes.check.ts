@@ -46,7 +46,7 @@ function question({ alive, edit, election, hasElr, minIsr, partition }: RandomCa
   ].join("|");
 }
 
-function answer(partition: PartitionImage): string {
+function response(partition: PartitionImage): string {
   // Kafka does not remember restarted replicas.
   const lastKnownElr = formatLastKnown({ ...parseLastKnown(partition.lastKnownElr), restarted: [] });
   return [...fieldsOf(partition), partition.eligibleLeaderReplicas, lastKnownElr].join("|");
@@ -110,8 +110,8 @@ test.skipIf(WHY_NOT !== null)(
     const theirs = stdout.trimEnd().split("\n");
     expect(theirs.length).toBe(CASES);
     const different = cases.flatMap((given, index) => {
-      const before = answer(given.partition);
-      const our = essence(answer(nextPartition(given.partition, given.edit, rulesOf(given))), before);
+      const before = response(given.partition);
+      const our = essence(response(nextPartition(given.partition, given.edit, rulesOf(given))), before);
       const their = essence(theirs[index]!, before);
       return our === their ? [] : [{ given: question(given), our, their }];
     });

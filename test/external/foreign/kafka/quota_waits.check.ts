@@ -20,7 +20,7 @@ test.skipIf(WHY_NOT !== null)(
   async () => {
     const chance = new Chance(seedFromEnvironment());
     const lines: string[] = [];
-    const ours: { readonly about: string; readonly answer: string }[] = [];
+    const ours: { readonly about: string; readonly response: string }[] = [];
     for (let round = 0; round < ROUNDS; round++) {
       const windows = { count: 1 + chance.below(12), ms: chance.one([100, 1000, 1500]) };
       const limit = chance.one([0.5, 3, 10, 1000, 1_000_000]);
@@ -37,7 +37,7 @@ test.skipIf(WHY_NOT !== null)(
         lines.push(asked);
         ours.push({
           about: `${begin}, step ${step}: ${asked}`,
-          answer: `${rate.waitMs(limit, now)} ${credit.waitMs(limit, now)}`,
+          response: `${rate.waitMs(limit, now)} ${credit.waitMs(limit, now)}`,
         });
       }
     }
@@ -47,8 +47,8 @@ test.skipIf(WHY_NOT !== null)(
     });
     const theirs = stdout.trimEnd().split("\n");
     expect(theirs.length).toBe(ours.length);
-    const different = ours.flatMap(({ about, answer }, at) =>
-      answer === theirs[at] ? [] : [{ about, answer, theirs: theirs[at] }],
+    const different = ours.flatMap(({ about, response }, at) =>
+      response === theirs[at] ? [] : [{ about, response, theirs: theirs[at] }],
     );
     expect(different.slice(0, 5)).toEqual([]);
   },

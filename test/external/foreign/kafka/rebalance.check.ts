@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { millrace } from "../../../support/cli/harness.ts";
 import { whyNoKafka } from "../../../support/kafka/kafka.ts";
 import { startController } from "../../../support/programs/kafka_cluster.ts";
-import { Seat } from "../../../support/programs/seat.ts";
+import { BrokerSlot } from "../../../support/programs/broker_slot.ts";
 import { until } from "../../../support/programs/until.ts";
 
 const root = mkdtempSync(join(tmpdir(), "millrace-rebalance-"));
@@ -21,7 +21,10 @@ test.skipIf(whyNoKafka() !== null)(
   async () => {
     const controller = await startController(root);
     running.push(controller.kafka);
-    const [kafka, ours] = [await Seat.create(root, controller, 1, {}), await Seat.create(root, controller, 2, {})];
+    const [kafka, ours] = [
+      await BrokerSlot.create(root, controller, 1, {}),
+      await BrokerSlot.create(root, controller, 2, {}),
+    ];
     const run = (line: string, input = "") => millrace([...line.split(" "), "-b", kafka.address], input);
     const says = async (line: string): Promise<string> => {
       const { code, error, out } = await run(line);

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { formatProperties } from "../../../../engine/core/config/properties.ts";
 import { TRUST, USERS, connectAt, credentials } from "../../../support/broker/secured.ts";
-import { CREATE, OWN_TOKEN, WITH_TOKENS, overTls, tellTokenStory } from "../../../support/broker/token_story.ts";
+import { CREATE, OWN_TOKEN, WITH_TOKENS, overTls, tellTokenScenario } from "../../../support/broker/token_scenario.ts";
 import { certificatePath } from "../../../support/certificates.ts";
 import { Member, brokerProperties, startController, startNode } from "../../../support/programs/kafka_cluster.ts";
 import { Program, freePorts } from "../../../support/programs/process.ts";
@@ -65,8 +65,8 @@ beforeAll(async () => {
 test.skipIf(WHY_NOT !== null)(
   "delegation tokens of each kind of broker hold at the other, and both answer alike",
   async () => {
-    await tellTokenStory(overTls(port!), overTls(ourPort!));
-    await tellTokenStory(overTls(ourPort!), overTls(port!));
+    await tellTokenScenario(overTls(port!), overTls(ourPort!));
+    await tellTokenScenario(overTls(ourPort!), overTls(port!));
     const nameless = await connectAt(openPort!, {});
     expect((await nameless.call(CREATE, OWN_TOKEN)).errorCode).toBe(ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED);
     nameless.close();

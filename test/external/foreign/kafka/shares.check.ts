@@ -179,11 +179,11 @@ async function play(seed: number): Promise<void> {
     "errors.deadletterqueue.copy.record.enable": one(["true", "false"]),
   };
   const sides = await Promise.all(ports.map((port) => new Side(name).open(port, configs)));
-  const story = [JSON.stringify(configs)];
+  const scenario = [JSON.stringify(configs)];
   async function both<Result>(step: string, act: (side: Side) => Promise<Result>): Promise<Result> {
     const [theirs, ours] = await Promise.all(sides.map(act));
-    story.push(`${step} -> ${JSON.stringify((theirs as { deliveries?: unknown }).deliveries ?? theirs)}`);
-    expect(ours, `seed ${seed}:\n${story.join("\n")}`).toEqual(theirs);
+    scenario.push(`${step} -> ${JSON.stringify((theirs as { deliveries?: unknown }).deliveries ?? theirs)}`);
+    expect(ours, `seed ${seed}:\n${scenario.join("\n")}`).toEqual(theirs);
     return theirs!;
   }
   const held = [new Map<number, number>(), new Map<number, number>()];

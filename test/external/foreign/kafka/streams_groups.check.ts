@@ -260,8 +260,8 @@ type Beat = Partial<InputOf<typeof streamsGroupHeartbeatRequest>>;
 async function beat(client: Client, groupId: string, memberId: string, memberEpoch: number, fields: Beat = {}) {
   return until(`${memberId} is served`, async () => {
     const request = { groupId, memberId, memberEpoch, endpointInformationEpoch: 0, ...fields };
-    const answer = await client.call(BEAT, request);
-    return LATER.has(answer.errorCode) ? null : answer;
+    const response = await client.call(BEAT, request);
+    return LATER.has(response.errorCode) ? null : response;
   });
 }
 
@@ -298,10 +298,10 @@ async function fill(client: Client, groupId: string): Promise<void> {
         clientTags: [{ key: "zone", value: "a" }],
       };
       const fields = { ...(member.epoch === 0 ? joining : {}), ...member.owned };
-      const answer = await beat(client, groupId, memberId, member.epoch, fields);
-      expect([memberId, answer.errorCode, answer.errorMessage]).toEqual([memberId, 0, null]);
-      member.epoch = answer.memberEpoch;
-      const { activeTasks, standbyTasks, warmupTasks } = answer;
+      const response = await beat(client, groupId, memberId, member.epoch, fields);
+      expect([memberId, response.errorCode, response.errorMessage]).toEqual([memberId, 0, null]);
+      member.epoch = response.memberEpoch;
+      const { activeTasks, standbyTasks, warmupTasks } = response;
       if (activeTasks !== null) member.owned = { activeTasks, standbyTasks, warmupTasks };
     }
     const { groupState, members: there } = await groupOf(client, groupId);
@@ -312,8 +312,13 @@ async function fill(client: Client, groupId: string): Promise<void> {
 /** Checks that every member keeps its epoch and assignment. */
 async function goesOn(client: Client, groupId: string, before: Awaited<ReturnType<typeof standing>>): Promise<void> {
   for (const [memberId, epoch] of before.epochs) {
-    const answer = await beat(client, groupId, memberId, epoch);
-    expect([memberId, answer.errorCode, answer.memberEpoch, answer.activeTasks]).toEqual([memberId, 0, epoch, null]);
+    const response = await beat(client, groupId, memberId, epoch);
+    expect([memberId, response.errorCode, response.memberEpoch, response.activeTasks]).toEqual([
+      memberId,
+      0,
+      epoch,
+      null,
+    ]);
   }
   expect(await standing(client, groupId)).toEqual(before);
 }
@@ -362,7 +367,7 @@ const assignmentText = (assignment: Iterable<readonly [string, TasksByKind]>): s
     .join(";");
 
 /** Yields successive assignments of groups that start with one member, in the input format of StickyTasks.java. */
-function* assignments(chance: Chance): Generator<{ question: string; answer: string }, void> {
+function* assignments(chance: Chance): Generator<{ question: string; response: string }, void> {
   for (;;) {
     const subtopologies = Array.from({ length: 1 + chance.below(4) }, (_, index) => ({
       subtopologyId: String(index),
@@ -380,13 +385,13 @@ function* assignments(chance: Chance): Generator<{ question: string; answer: str
       const members = [...before].map(([memberId, tasks]) => ({ memberId, processId: memberId.split(".")[0]!, tasks }));
       former = assignSticky(members, subtopologies, replicas);
       const counts = subtopologies.map(({ taskCount }) => taskCount).join();
-      yield { question: `${replicas}|${counts}|${assignmentText(before)}`, answer: assignmentText(former) };
+      yield { question: `${replicas}|${counts}|${assignmentText(before)}`, response: assignmentText(former) };
     }
   }
 }
 
 /** Measures an assignment's balance and how many tasks it moved. */
-function measure(question: string, answer: string) {
+function measure(question: string, response: string) {
   const parse = (text: string) =>
     text.split(";").map((member) => {
       const [active, standby] = member
@@ -396,7 +401,7 @@ function measure(question: string, answer: string) {
       return { active: active!, standby: standby! };
     });
   const before = parse(question.split("|")[2]!);
-  const after = parse(answer);
+  const after = parse(response);
   const loads = after.map(({ active }) => active.length);
   return {
     unevenness: Math.max(...loads) - Math.min(...loads),
@@ -419,11 +424,11 @@ test.skipIf(WHY_NOT !== null)(
     expect(theirs.length).toBe(CASES);
     const total = { same: 0, unevenness: 0, moved: 0 };
     const usual = { unevenness: 0, moved: 0 };
-    for (const [index, { answer, question }] of cases.entries()) {
-      const our = measure(question, answer);
+    for (const [index, { response, question }] of cases.entries()) {
+      const our = measure(question, response);
       const their = measure(question, theirs[index]!);
       expect([question, our.copies]).toEqual([question, their.copies]);
-      if (answer === theirs[index]) total.same++;
+      if (response === theirs[index]) total.same++;
       total.unevenness += our.unevenness;
       total.moved += our.moved;
       usual.unevenness += their.unevenness;

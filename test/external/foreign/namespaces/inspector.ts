@@ -97,7 +97,7 @@ export class Inspector {
   }
 
   /** Validates every data directory and checks that replicas are byte-identical. The nodes must be stopped. */
-  async judgeFiles(): Promise<void> {
+  async checkFiles(): Promise<void> {
     for (const { dataDir, id } of this.#machines) {
       const problems = await problemsIn(dataDir);
       if (problems !== "") throw new Violation(`the directory of node ${id}: ${problems}`);

@@ -20,7 +20,7 @@ export interface Plan {
   readonly properties: Readonly<Record<string, string>>;
 }
 
-const JUDGE_EVERY = 20;
+const CHECK_EVERY = 20;
 /** A fault may be shorter or longer than the timeouts below. */
 const FAULT_MS_MAX = 3_500;
 
@@ -74,12 +74,12 @@ async function playRound(round: number): Promise<void> {
   await step("clients go on", clients.goOn());
 }
 
-async function judge(): Promise<void> {
+async function check(): Promise<void> {
   await step("clients come to rest", clients.rest());
   // Once these records are acknowledged, all earlier ones are committed, including those sent with acks=1.
   await step("records are taken", clients.writeThrough(ids.map(hostOf)));
   const { history } = clients;
-  history.judge(await step("transactions end", Promise.all(PARTITIONS.map((partition) => inspector.read(partition)))));
+  history.check(await step("transactions end", Promise.all(PARTITIONS.map((partition) => inspector.read(partition)))));
   if (clients.wrong !== null) throw clients.wrong;
   const read = [...history.read.values()].reduce((sum, { size }) => sum + size, 0);
   tell(
@@ -96,11 +96,11 @@ async function play(): Promise<void> {
     await step("clients go on", clients.goOn());
     await step("the cluster is whole", inspector.untilWhole());
     await playRound(round);
-    if (round % JUDGE_EVERY === 0 || round === plan.rounds) await judge();
+    if (round % CHECK_EVERY === 0 || round === plan.rounds) await check();
   }
   await step("the cluster is whole", inspector.untilWhole());
   await Promise.all(machines.map((machine) => machine.stop()));
-  await inspector.judgeFiles();
+  await inspector.checkFiles();
 }
 
 try {

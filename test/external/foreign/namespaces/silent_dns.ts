@@ -5,13 +5,13 @@ import { resolve } from "../../../../engine/io/runtime/dial.ts";
 
 const HEADER_BYTES = 12;
 /** A pointer to the question's name, type A, class IN, a TTL of 0 and the address 192.0.2.1. */
-const ANSWER = Buffer.from("c00c00010001000000000004c0000201", "hex");
+const RESPONSE = Buffer.from("c00c00010001000000000004c0000201", "hex");
 
-function answerTo(query: Buffer): Buffer {
+function responseTo(query: Buffer): Buffer {
   const question = query.subarray(HEADER_BYTES, query.indexOf(0, HEADER_BYTES) + 5);
   const isIpv4 = question.readUInt16BE(question.length - 4) === 1;
   const header = Buffer.from([query[0]!, query[1]!, 0x81, 0x80, 0, 1, 0, Number(isIpv4), 0, 0, 0, 0]);
-  return Buffer.concat([header, question, ...(isIpv4 ? [ANSWER] : [])]);
+  return Buffer.concat([header, question, ...(isIpv4 ? [RESPONSE] : [])]);
 }
 
 const asked = Promise.withResolvers<void>();
@@ -21,7 +21,7 @@ await Bun.udpSocket({
   socket: {
     data(socket, query, port, address) {
       asked.resolve();
-      if (query.includes("known")) socket.send(answerTo(query), port, address);
+      if (query.includes("known")) socket.send(responseTo(query), port, address);
     },
   },
 });

@@ -29,9 +29,9 @@ async function ask(questions: readonly (readonly string[])[]): Promise<string[]>
     writeFileSync(input, questions.map((fields) => `${fields.join("\t")}\n`).join(""));
     const java = [...JAVA, "-Xmx512M", ...SHORT_LIVED, "-cp", `${LIB}/*`];
     await mustRun([...java, join(import.meta.dir, "AvroOracle.java"), input, output], { timeoutMs: TIMEOUT_MS });
-    const answers = readFileSync(output, "utf8").split("\n").slice(0, -1);
-    expect(answers.length).toBe(questions.length);
-    return answers;
+    const responses = readFileSync(output, "utf8").split("\n").slice(0, -1);
+    expect(responses.length).toBe(questions.length);
+    return responses;
   } finally {
     rmSync(dir, { recursive: true, force: true });
   }
@@ -80,13 +80,13 @@ describe.skipIf(WHY_NOT !== null)(`Apache Avro agrees (MILLRACE_SEED=${SEED})`, 
         const plain = reader.includes("logicalType") ? avro(withoutLogicalTypes(reader)) : schema;
         return `${plain.problemsReading(avro(writer)).length === 0 ? "" : "IN"}COMPATIBLE\t${schema.text}`;
       });
-      const answers = await asked;
+      const responses = await asked;
       expectNone(
         verdicts.flatMap((ours, at) =>
-          ours === answers[at] ? [] : [`writer ${pairs[at]![1]}\nours ${ours}\nAvro ${answers[at]}`],
+          ours === responses[at] ? [] : [`writer ${pairs[at]![1]}\nours ${ours}\nAvro ${responses[at]}`],
         ),
       );
-      const compatible = answers.filter((answer) => answer.startsWith("COMPATIBLE")).length;
+      const compatible = responses.filter((response) => response.startsWith("COMPATIBLE")).length;
       console.error(`${compatible} of ${PAIRS} pairs are compatible`);
       expect(Math.min(compatible, PAIRS - compatible)).toBeGreaterThan(PAIRS / 4);
     },
@@ -111,9 +111,9 @@ describe.skipIf(WHY_NOT !== null)(`Apache Avro agrees (MILLRACE_SEED=${SEED})`, 
         '"error"',
       ];
       const texts = Array.from({ length: PAIRS / 5 }, () => mutatedText(anySchema(), random, extra));
-      const answers = await ask(texts.map((text) => ["text", text]));
+      const responses = await ask(texts.map((text) => ["text", text]));
       const differences = texts.flatMap((text, index) => {
-        const [ours, theirs] = [textOrError(text), answers[index]!];
+        const [ours, theirs] = [textOrError(text), responses[index]!];
         const isSame =
           ours === theirs || (ours.startsWith("ERROR") ? theirs.startsWith("ERROR") : OLDER_SYNTAX.test(theirs));
         return isSame ? [] : [`${text}\nours ${ours}\nAvro ${theirs}`];
@@ -135,9 +135,11 @@ describe.skipIf(WHY_NOT !== null)(`Apache Avro agrees (MILLRACE_SEED=${SEED})`, 
         return [["same", text, written[index]!, Buffer.from(again).toString("base64")]];
       });
       expect(trips.length).toBeGreaterThan(PAIRS / 40);
-      const answers = await ask(trips);
+      const responses = await ask(trips);
       expectNone(
-        trips.flatMap((trip, index) => (answers[index] === "true" ? [] : [`${trip.join("\n")}\n${answers[index]}`])),
+        trips.flatMap((trip, index) =>
+          responses[index] === "true" ? [] : [`${trip.join("\n")}\n${responses[index]}`],
+        ),
       );
     },
     TIMEOUT_MS,

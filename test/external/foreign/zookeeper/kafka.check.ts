@@ -70,11 +70,11 @@ test.skipIf(WHY_NOT !== null)(
       await ensemble.start(at);
     }
     expect(await registration()).toEqual([first[0]!, "1"]);
-    const stranger = await ZooClient.connect(ensemble.ports[0]!, { timeoutMs: 40_000 });
-    expect(await stranger.children("/kafka/brokers/topics")).toEqual(["t0", "t1", "t2"]);
-    expect((await stranger.set("/kafka/controller", "mine")).error).toBe(ZkError.NO_AUTH);
+    const outsider = await ZooClient.connect(ensemble.ports[0]!, { timeoutMs: 40_000 });
+    expect(await outsider.children("/kafka/brokers/topics")).toEqual(["t0", "t1", "t2"]);
+    expect((await outsider.set("/kafka/controller", "mine")).error).toBe(ZkError.NO_AUTH);
     await kafka.stop();
-    expect(await stranger.sync().then(() => stranger.children("/kafka/brokers/ids"))).toEqual([]);
+    expect(await outsider.sync().then(() => outsider.children("/kafka/brokers/ids"))).toEqual([]);
   },
   900_000,
 );

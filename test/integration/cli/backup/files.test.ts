@@ -223,8 +223,8 @@ test("several directories come back as several, and wrong places are refused", a
   await command("backup", "--config", config, backups);
   expect(await refusal(command("restore", backups, ...dirs))).toContain("overwrites nothing");
   expect(await refusal(command("restore", backups, `${config}/x`))).toContain("is not a directory");
-  await using stranger = await startNode(path());
-  expect(await refusal(command("backup", stranger.dir, backups))).toContain("its own folder");
+  await using outsider = await startNode(path());
+  expect(await refusal(command("backup", outsider.dir, backups))).toContain("its own folder");
   await command("restore", backups, ...copies);
   await using copy = await startNode(copies);
   expect(["t", "u"].map(copy.values)).toEqual([["t"], ["u"]]);

@@ -207,10 +207,10 @@ test("a connection that is cut leaves no parked fetch behind", async () => {
 test("metrics are put together once for all who ask meanwhile", async () => {
   const { broker } = await start();
   const metrics = NodeMetrics.ofBroker(broker, null);
-  const asked = [metrics.page(), metrics.page()];
+  const asked = [metrics.text(), metrics.text()];
   expect(asked[0]).toBe(asked[1]!);
   expect(Buffer.concat(await asked[0]!).toString()).toContain("kafka_brokers 1");
-  expect(metrics.page()).not.toBe(asked[0]!);
+  expect(metrics.text()).not.toBe(asked[0]!);
 });
 
 describe("the health page", () => {

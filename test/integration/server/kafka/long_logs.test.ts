@@ -92,7 +92,7 @@ const REQUESTS: Record<string, (client: Client) => Promise<void>> = {
     expect(partition!.partitionSize).toBe(SEGMENTS * batchOf(["x"]).length);
   },
   async "a scrape"() {
-    const page = Buffer.concat(await NodeMetrics.ofBroker(running.broker, null).page()).toString();
+    const page = Buffer.concat(await NodeMetrics.ofBroker(running.broker, null).text()).toString();
     expect(page).toMatch(new RegExp(`^kafka_topic_partition_current_offset.*"long".* ${SEGMENTS}$`, "m"));
   },
 };

@@ -145,7 +145,7 @@ test("a failed disk is a problem, too", async () => {
   client.close();
 });
 
-describe("the page lists", () => {
+describe("the web UI lists", () => {
   test("a coordinator's partition that cannot be loaded", async () => {
     const disk = await filledDisk();
     const properties = { "offsets.topic.num.partitions": "1" };

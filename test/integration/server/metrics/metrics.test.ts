@@ -40,9 +40,9 @@ afterEach(async () => {
 });
 
 async function scrape(): Promise<Series> {
-  const page = new Exposition();
-  await metrics.addTo(page, new Turn(running.store.clock));
-  return seriesOf(Buffer.concat(page.pieces()).toString());
+  const exposition = new Exposition();
+  await metrics.addTo(exposition, new Turn(running.store.clock));
+  return seriesOf(Buffer.concat(exposition.pieces()).toString());
 }
 
 /** Returns the value of a metric that has a single series. */

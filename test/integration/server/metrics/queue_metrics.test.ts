@@ -34,9 +34,9 @@ afterEach(async () => {
 });
 
 async function scrape(withNames = true): Promise<Record<string, number>> {
-  const page = new Exposition(withNames);
-  await metrics.addTo(page, ENDLESS_TURN);
-  const series = [...seriesOf(Buffer.concat(page.pieces()).toString())];
+  const exposition = new Exposition(withNames);
+  await metrics.addTo(exposition, ENDLESS_TURN);
+  const series = [...seriesOf(Buffer.concat(exposition.pieces()).toString())];
   return Object.fromEntries(series.filter(([key]) => /^millrace_queue_|queue_partitions/.test(key)));
 }
 

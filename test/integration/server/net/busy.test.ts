@@ -8,7 +8,7 @@ import { fetchRequest, fetchResponse } from "../../../../engine/core/wire/api/01
 import { metadataRequest, metadataResponse } from "../../../../engine/core/wire/api/03_metadata.ts";
 import { Outbox } from "../../../../engine/io/reactor/outbox.ts";
 import { LoadGauge } from "../../../../engine/io/placement.ts";
-import type { Lane } from "../../../../engine/io/reactor/reactor.ts";
+import type { Poller } from "../../../../engine/io/reactor/reactor.ts";
 import { Chance } from "../../../support/chance.ts";
 import { batchOf, native, startTestBroker, until } from "../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../support/broker/harness.ts";
@@ -56,10 +56,10 @@ async function expectStored(client: Client, { baseOffset, batch, index }: Stored
 }
 
 /** Sends one request from each client, and returns the reactor shards that sent the responses. */
-async function senders(): Promise<Set<Lane>> {
+async function senders(): Promise<Set<Poller>> {
   using starts = spyOn(Outbox.prototype, "start");
   await Promise.all(clients.map((client) => produce(client, 0, batchWith(10))));
-  return new Set(starts.mock.calls.map(([lane]) => lane));
+  return new Set(starts.mock.calls.map(([pool]) => pool));
 }
 
 const followsLoad = native.capabilities.threads && process.env["MILLRACE_IO"] === undefined;

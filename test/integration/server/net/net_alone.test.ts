@@ -36,7 +36,7 @@ class Client {
       this.#socket.write("?");
       await until(() => this.received >= end, "the response has come");
     }
-    return starts.mock.calls.map(([lane]) => (lane.shard.isThread ? "thread" : "loop"));
+    return starts.mock.calls.map(([pool]) => (pool.shard.isThread ? "thread" : "loop"));
   }
 
   close(): void {

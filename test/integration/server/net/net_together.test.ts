@@ -14,7 +14,7 @@ const TOTAL_BYTES = 1_500_000;
 const byteAt = (of: number, index: number): number => (index * 31 + (index >>> 8) + of * 7) % 251;
 
 /** Writes one response of varying size per tick, waits while the send buffer is full, and finally calls `last`. */
-class Answering implements SocketHandler {
+class Responding implements SocketHandler {
   readonly #socket: Socket;
   readonly #last: (socket: Socket) => void;
   #reader = -1;
@@ -92,7 +92,7 @@ const buffers = { sendBytes: 8192, receiveBytes: -1 };
 
 for (const how of ["end", "close"] as const) {
   test.each(NETS)(`%s: every reader has all of it when the broker then calls ${how}`, async (_, net) => {
-    const accept = (socket: Socket) => new Answering(socket, (own) => own[how]());
+    const accept = (socket: Socket) => new Responding(socket, (own) => own[how]());
     const listener = net.listen({ host: "127.0.0.1", port: 0, buffers, accept });
     const readers = Array.from({ length: READERS }, (__, reader) => read(listener.port, reader));
     const results = await Promise.all(readers);
@@ -102,7 +102,7 @@ for (const how of ["end", "close"] as const) {
 }
 
 test.each(NETS)("%s: whoever goes away in the middle disturbs nobody", async (_, net) => {
-  const accept = (socket: Socket) => new Answering(socket, (own) => own.end());
+  const accept = (socket: Socket) => new Responding(socket, (own) => own.end());
   const listener = net.listen({ host: "127.0.0.1", port: 0, buffers, accept });
   const leaving = Array.from({ length: 40 }, async (__, index) => {
     const gone = Promise.withResolvers<void>();

@@ -22,14 +22,14 @@ const EVERY_ACL = {
 };
 
 /** These APIs respond differently on a broker without an authorizer, so they have their own checks. */
-const WITH_AUTHORIZER: Record<string, (answer: Value) => void> = {
-  DescribeAcls: (answer) => expect(answer["errorCode"]).toBe(ErrorCode.NONE),
-  CreateAcls: (answer) => expect(answer["results"]).toMatchObject([{ errorCode: ErrorCode.NONE }]),
-  DeleteAcls: (answer) => expect((answer["filterResults"] as Value[])[0]!["matchingAcls"]).not.toEqual([]),
+const WITH_AUTHORIZER: Record<string, (response: Value) => void> = {
+  DescribeAcls: (response) => expect(response["errorCode"]).toBe(ErrorCode.NONE),
+  CreateAcls: (response) => expect(response["results"]).toMatchObject([{ errorCode: ErrorCode.NONE }]),
+  DeleteAcls: (response) => expect((response["filterResults"] as Value[])[0]!["matchingAcls"]).not.toEqual([]),
 };
 
 /** These APIs omit unauthorized entries. Each function returns the list that must then be empty. */
-const HIDDEN: Record<string, (answer: Value) => unknown> = {
+const HIDDEN: Record<string, (response: Value) => unknown> = {
   ListGroups: ({ groups }) => groups,
   DescribeLogDirs: ({ results }) => results,
 };
@@ -59,7 +59,7 @@ test("the needs of every API are known", () => {
   expect(Object.keys(NEEDS).sort()).toEqual([...new Set(servedVersions().map(([name]) => name))].sort());
 });
 
-describe("rights for", () => {
+describe("permissions for", () => {
   for (const [name, version, api] of servedVersions()) {
     test(`${name} ${version}`, async () => {
       if (client.isLost) client = await world.running.connect();
@@ -68,15 +68,15 @@ describe("rights for", () => {
       for (const need of needs) {
         if (need.code === undefined) continue;
         await setAcls(allBut(need));
-        const answer = await ask(client, api, version, one.request(version));
-        if (need.code === null) expect(HIDDEN[name]!(answer)).toEqual([]);
-        else if (!codesIn(answer).has(need.code)) expect({ need, answer }).toBeNull();
+        const response = await ask(client, api, version, one.request(version));
+        if (need.code === null) expect(HIDDEN[name]!(response)).toEqual([]);
+        else if (!codesIn(response).has(need.code)) expect({ need, response }).toBeNull();
       }
       await setAcls(justEnough(needs, version));
-      const answer = await ask(client, api, version, one.request(version));
+      const response = await ask(client, api, version, one.request(version));
       const check = WITH_AUTHORIZER[name];
-      if (check === undefined) one.check(answer, version);
-      else check(answer);
+      if (check === undefined) one.check(response, version);
+      else check(response);
     });
   }
 });

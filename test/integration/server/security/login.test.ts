@@ -174,7 +174,7 @@ describe("is told why not", () => {
 });
 
 /** An unauthenticated client that sends arbitrary bytes. */
-class Stranger {
+class RawClient {
   readonly #peer: Peer;
   #received = Buffer.alloc(0);
   isClosed = false;
@@ -207,15 +207,15 @@ class Stranger {
     this.#peer.write(bytes);
   }
 
-  async answer(): Promise<Buffer> {
+  async response(): Promise<Buffer> {
     await until(
       () => this.#received.length >= 4 && this.#received.length >= 4 + this.#received.readUInt32BE(0),
       "an answer",
     );
     const end = 4 + this.#received.readUInt32BE(0);
-    const answer = this.#received.subarray(4, end);
+    const response = this.#received.subarray(4, end);
     this.#received = this.#received.subarray(end);
-    return answer;
+    return response;
   }
 
   closed(): Promise<void> {
@@ -229,48 +229,48 @@ class Stranger {
 
 const text = (value: string): Uint8Array => Buffer.concat([Buffer.from([0, value.length]), Buffer.from(value)]);
 
-describe("a stranger", () => {
+describe("an unauthenticated client", () => {
   test.each([
-    ["asks for something else", (stranger: Stranger) => stranger.ask(3, 0, Buffer.alloc(4))],
-    ["sends a token before a handshake", (stranger: Stranger) => stranger.ask(36, 0, Buffer.alloc(4))],
-    ["announces a large request", (stranger: Stranger) => stranger.raw(Buffer.from([0, 1, 0, 1]))],
+    ["asks for something else", (rawClient: RawClient) => rawClient.ask(3, 0, Buffer.alloc(4))],
+    ["sends a token before a handshake", (rawClient: RawClient) => rawClient.ask(36, 0, Buffer.alloc(4))],
+    ["announces a large request", (rawClient: RawClient) => rawClient.raw(Buffer.from([0, 1, 0, 1]))],
     [
       "sends much at once",
-      (stranger: Stranger) => {
-        for (let index = 0; index < 40; index++) stranger.ask(18, 0, new Uint8Array(4000));
-        stranger.raw(new Uint8Array(200_000));
+      (rawClient: RawClient) => {
+        for (let index = 0; index < 40; index++) rawClient.ask(18, 0, new Uint8Array(4000));
+        rawClient.raw(new Uint8Array(200_000));
       },
     ],
-    ["sends what is no request", (stranger: Stranger) => stranger.send(Buffer.from([1]))],
+    ["sends what is no request", (rawClient: RawClient) => rawClient.send(Buffer.from([1]))],
   ])("who %s is shown out", async (_, act) => {
-    const stranger = new Stranger("LOGIN");
-    act(stranger);
-    await stranger.closed();
+    const rawClient = new RawClient("LOGIN");
+    act(rawClient);
+    await rawClient.closed();
   });
 
   test("has half a minute", async () => {
-    const stranger = new Stranger("LOGIN");
-    stranger.ask(18, 0, Buffer.alloc(0));
-    await stranger.answer();
+    const rawClient = new RawClient("LOGIN");
+    rawClient.ask(18, 0, Buffer.alloc(0));
+    await rawClient.response();
     clock.leap(29_000);
-    stranger.ask(18, 0, Buffer.alloc(0));
-    await stranger.answer();
+    rawClient.ask(18, 0, Buffer.alloc(0));
+    await rawClient.response();
     clock.leap(2_000);
-    await stranger.closed();
+    await rawClient.closed();
   });
 
   test("of old sends bare tokens after a handshake of version 0", async () => {
-    const old = new Stranger("LOGIN");
+    const old = new RawClient("LOGIN");
     old.ask(17, 0, text("PLAIN"));
-    expect((await old.answer()).readInt16BE(4)).toBe(0);
+    expect((await old.response()).readInt16BE(4)).toBe(0);
     old.send(Buffer.from("\0alice\0wonder land"));
-    expect(await old.answer()).toHaveLength(0);
+    expect(await old.response()).toHaveLength(0);
     old.ask(3, 0, Buffer.alloc(4));
-    expect((await old.answer()).readInt32BE(0)).toBe(7);
+    expect((await old.response()).readInt32BE(0)).toBe(7);
     old.close();
-    const wrong = new Stranger("LOGIN");
+    const wrong = new RawClient("LOGIN");
     wrong.ask(17, 0, text("PLAIN"));
-    await wrong.answer();
+    await wrong.response();
     wrong.send(Buffer.from("\0alice\0other"));
     await wrong.closed();
   });
@@ -290,8 +290,8 @@ describe("a session that ends", () => {
     const client = await connectAs(running, "LOGIN", properties, clock);
     for (let round = 0; round < 3; round++) {
       clock.leap(SESSION_MS * 0.9);
-      const answers = Array.from({ length: 5 }, () => client.call(METADATA, { topics: [] }));
-      for (const { brokers } of await Promise.all(answers)) expect(brokers).toHaveLength(1);
+      const responses = Array.from({ length: 5 }, () => client.call(METADATA, { topics: [] }));
+      for (const { brokers } of await Promise.all(responses)) expect(brokers).toHaveLength(1);
     }
     client.close();
   });

@@ -42,7 +42,7 @@ test("DescribeCluster has its tags only for a user who may describe the cluster"
     furtherBrokers: [{ brokerId: 2, firstId: 1 }],
   };
   const seenWith = (...granted: Need[]): Promise<unknown> => {
-    const guarded = { rights: { has: (need: Need) => granted.includes(need) }, go: () => Promise.resolve(whole) };
+    const guarded = { permissions: { has: (need: Need) => granted.includes(need) }, go: () => Promise.resolve(whole) };
     return ACCESS.DescribeCluster({}, guarded as unknown as Guarded<unknown, unknown>);
   };
   expect(await seenWith()).toEqual({ ...whole, storeId: ZERO_UUID, machines: [], furtherBrokers: [] });

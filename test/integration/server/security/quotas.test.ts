@@ -175,7 +175,7 @@ test.each([
   const response = await second.call({ request: fetchRequest, response: fetchResponse }, request, 12);
   expect(response.throttleTimeMs).toBe(expectedMs);
   // This response has no throttle time, so the quotas are asked as they are for a response.
-  const caller = { principal: ANONYMOUS, remoteAddress: "127.0.0.1", rights: null };
+  const caller = { principal: ANONYMOUS, remoteAddress: "127.0.0.1", permissions: null };
   const call = { api: findApi(writeTxnMarkersRequest.apiKey), caller, clientId: "busy", services: broker.broker };
   expect(broker.broker.quotas!.charge(call as unknown as NodeCall)).toBe(expectedMs);
 });

@@ -159,8 +159,8 @@ describe("a reassignment", () => {
     });
     const moved = reassign(cluster([moving], minIsr), [[4, 2]]);
     expect(moved.partition).toMatchObject({ replicas: [4, 2], isr: [4], eligibleLeaderReplicas: [2] });
-    const stranger = { ...partition([4, 2]), isr: [4], eligibleLeaderReplicas: [1, 2] }; // as Apache Kafka leaves it
-    expect(reassign(cluster([stranger], minIsr), [[1, 2]]).partition.eligibleLeaderReplicas).toEqual([2]);
+    const outsider = { ...partition([4, 2]), isr: [4], eligibleLeaderReplicas: [1, 2] }; // as Apache Kafka leaves it
+    expect(reassign(cluster([outsider], minIsr), [[1, 2]]).partition.eligibleLeaderReplicas).toEqual([2]);
   });
 
   test("counts the replicas that will stay when their number may not change", () => {

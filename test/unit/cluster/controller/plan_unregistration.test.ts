@@ -16,7 +16,7 @@ test("a broker that will not come back leads nothing and is in no in-sync set", 
   expect(after.topicById(TOPIC_ID)!.partitions[0]).toMatchObject({ leader: 2, isr: [2], replicas: [1, 2] });
 });
 
-test("the last one stays, and a stranger is none", () => {
+test("the last one stays, and an outsider is none", () => {
   const context = planContext(clusterImage({ brokers: [broker(1)] }));
   expect(planUnregisterBroker(context, 1).results[0]!.errorCode).toBe(ErrorCode.INVALID_REQUEST);
   expect(planUnregisterBroker(context, 9).results[0]!.errorCode).toBe(ErrorCode.BROKER_ID_NOT_REGISTERED);

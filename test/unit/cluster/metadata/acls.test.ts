@@ -11,7 +11,7 @@ import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { Chance } from "../../../support/chance.ts";
 import { planContext, replayed } from "../../../support/images.ts";
 import type { Question } from "../../../support/metadata/random_acls.ts";
-import { judge, judgeAny, randomAcl, randomQuestion } from "../../../support/metadata/random_acls.ts";
+import { decide, decideAny, randomAcl, randomQuestion } from "../../../support/metadata/random_acls.ts";
 
 const ANYTHING: AclFilter = {
   resourceTypeFilter: 1,
@@ -68,7 +68,7 @@ describe("decisions", () => {
         const acls = findAcls(image, ANYTHING);
         for (let question = 0; question < 60; question++) {
           const asked = randomQuestion(chance);
-          const expected = judge(acls, asked, isOpen);
+          const expected = decide(acls, asked, isOpen);
           if (isAllowed(index, asked) !== expected) expect({ acls, asked, allowed: !expected }).toBeNull();
         }
       }
@@ -83,7 +83,7 @@ describe("decisions", () => {
       const index = new AclIndex({ isAllowedWithoutAcl: false });
       index.follow(image);
       const asked = { ...randomQuestion(chance), resourceType: 2, operation: 4 };
-      const expected = judgeAny(findAcls(image, ANYTHING), asked);
+      const expected = decideAny(findAcls(image, ANYTHING), asked);
       if (expected) yes++;
       else no++;
       if (index.isAllowedOnAny(asked, 2, 4) !== expected) expect({ acls: findAcls(image, ANYTHING), asked }).toBeNull();

@@ -1,11 +1,11 @@
 /**
- * Each script is the life of one partition. A line is a command, or `EVENT -> MODE`, with `(opens LANE)` if the event
- * makes a lane connect. The partition starts in sync and durable, and only the lane "fetching" works.
+ * Each script is the life of one partition. A line is a command, or `EVENT -> MODE`, with `(opens Connection)` if the event
+ * makes a connection connect. The partition starts in sync and durable, and only the connection "fetching" works.
  */
 import { expect, test } from "bun:test";
 import type { FollowedPartition } from "../../../../engine/cluster/replication/followed_partition.ts";
 import { TRANSITIONS, nextMode } from "../../../../engine/cluster/replication/partition_mode.ts";
-import type { LaneStates, Mode, ModeEvent } from "../../../../engine/cluster/replication/partition_mode.ts";
+import type { ConnectionStates, Mode, ModeEvent } from "../../../../engine/cluster/replication/partition_mode.ts";
 import { PartitionProgress } from "../../../../engine/cluster/replication/partition_progress.ts";
 import type { ProgressContext } from "../../../../engine/cluster/replication/partition_progress.ts";
 import type { Clock } from "../../../../engine/io/clock.ts";
@@ -110,18 +110,21 @@ function run(lines: readonly string[]): string[] {
     isOffered: true,
     isFollowing: () => true,
   };
-  const laneOf = (mode: Mode) => ({ isWorking: mode === "fetching", open: () => void (opened += ` (opens ${mode})`) });
-  const lanes = Object.fromEntries(MODES.map((mode) => [mode, laneOf(mode)]));
+  const connectionOf = (mode: Mode) => ({
+    isWorking: mode === "fetching",
+    open: () => void (opened += ` (opens ${mode})`),
+  });
+  const connections = Object.fromEntries(MODES.map((mode) => [mode, connectionOf(mode)]));
   const progress = new PartitionProgress(state as unknown as FollowedPartition, {
     clock: { monotonicMs: () => nowMs } as Clock,
     settings: { partitionBytesMax: 1 << 20, backoffMs: 1_000 },
-    lanes: lanes as unknown as ProgressContext["lanes"],
+    connections: connections as unknown as ProgressContext["connections"],
     streamsTo: () => state.isOffered,
   });
   return lines.map((line) => {
     const [command, ...words] = line.split(" ");
     opened = "";
-    if (command === "up" || command === "down") lanes[words.join(" ")]!.isWorking = command === "up";
+    if (command === "up" || command === "down") connections[words.join(" ")]!.isWorking = command === "up";
     else if (command === "set") Object.assign(state, { [words[0]!]: JSON.parse(words[1]!) as unknown });
     else if (command === "wait") nowMs += Number(words[0]);
     else if (command === "frame") progress.weigh(Number(words[0]));
@@ -135,29 +138,33 @@ test.each(Object.entries(SCRIPTS))("%s", (_, script) => {
   expect(run(lines)).toEqual(lines);
 });
 
-test("whatever the facts, only a detach leads to a lane that does not work, and each listed transition occurs", () => {
+test("whatever the facts, only a detach leads to a connection that does not work, and each listed transition occurs", () => {
   for (const mode of MODES) {
     for (const [event, exits] of Object.entries(TRANSITIONS[mode])) {
       const reached = new Set<Mode>();
       for (let bits = 0; bits < 2 ** (3 + MODES.length); bits++) {
         const bit = (at: number): boolean => ((bits >> at) & 1) === 1;
-        const lanes = Object.fromEntries(MODES.map((lane, at) => [lane, { isWorking: bit(3 + at) }])) as LaneStates;
+        const connections = Object.fromEntries(
+          MODES.map((connection, at) => [connection, { isWorking: bit(3 + at) }]),
+        ) as ConnectionStates;
         const facts = { isBehind: bit(0), isHeavy: bit(1), mayStream: bit(2) };
-        const next = nextMode(mode, event as ModeEvent, facts, lanes);
+        const next = nextMode(mode, event as ModeEvent, facts, connections);
         if (next === mode) continue;
         reached.add(next);
-        if (event !== "detached") expect(lanes[next].isWorking).toBe(true);
+        if (event !== "detached") expect(connections[next].isWorking).toBe(true);
       }
       expect(reached).toEqual(new Set(exits));
     }
   }
 });
 
-test("an event from a lane that does not have the partition fails an assertion", () => {
+test("an event from a connection that does not have the partition fails an assertion", () => {
   const facts = { isBehind: false, isHeavy: false, mayStream: false };
   for (const mode of MODES) {
     for (const event of EVENTS.filter((each) => (each === "fetched") === mode.startsWith("streaming"))) {
-      expect(() => nextMode(mode, event, facts, {} as LaneStates)).toThrow("an event that this mode does not have");
+      expect(() => nextMode(mode, event, facts, {} as ConnectionStates)).toThrow(
+        "an event that this mode does not have",
+      );
     }
   }
 });

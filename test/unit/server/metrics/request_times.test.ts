@@ -9,9 +9,9 @@ import { ManualClock } from "../../../support/manual_clock.ts";
 const api = { key: 0, name: "Produce" };
 
 function textOf(times: RequestTimes, clock: ManualClock): string {
-  const page = new Exposition();
-  addRequests(page, times, clock.monotonicMs());
-  return Buffer.concat(page.pieces()).toString();
+  const exposition = new Exposition();
+  addRequests(exposition, times, clock.monotonicMs());
+  return Buffer.concat(exposition.pieces()).toString();
 }
 
 function quantilesIn(times: RequestTimes, clock: ManualClock): Map<string, number> {
@@ -28,7 +28,7 @@ test("are at most an eighth too low, for times from a microsecond to hours", () 
     const clock = new ManualClock(0);
     const times = new RequestTimes(clock);
     for (let index = 1; index <= 1000; index++)
-      times.answered({ api, weight: 1, beganAt: clock.monotonicMs() - (index * scale) / 1000 } as Call);
+      times.responded({ api, weight: 1, beganAt: clock.monotonicMs() - (index * scale) / 1000 } as Call);
     for (const [quantile, told] of quantilesIn(times, clock)) {
       const real = Math.min(Number(quantile) * scale, 2 ** 32 / 1000);
       expect(told).toBeLessThanOrEqual(real * 1.001);
@@ -40,13 +40,14 @@ test("are at most an eighth too low, for times from a microsecond to hours", () 
 test("forget what is older than two minutes; counts stay", () => {
   const clock = new ManualClock(0);
   const times = new RequestTimes(clock);
-  const answer = (tookMs: number) => times.answered({ api, weight: 1, beganAt: clock.monotonicMs() - tookMs } as Call);
-  answer(1000);
+  const response = (tookMs: number) =>
+    times.responded({ api, weight: 1, beganAt: clock.monotonicMs() - tookMs } as Call);
+  response(1000);
   clock.advance(61_000);
-  answer(1);
+  response(1);
   expect(quantilesIn(times, clock).get("0.99")).toBeGreaterThan(800);
   clock.advance(61_000);
-  answer(1);
+  response(1);
   expect(quantilesIn(times, clock).get("0.99")).toBeLessThanOrEqual(1);
   clock.advance(300_000);
   expect(quantilesIn(times, clock).size).toBe(0);
@@ -62,7 +63,7 @@ test("of a flood few are timed, and stand for all", () => {
     const call = { api, takenUpAt: 0, beganAt: clock.monotonicMs() - (index < 150 ? 64 : 1) };
     const weight = times.weightOf(call as Call);
     if (weight > 0) timed++;
-    times.answered({ ...call, weight } as Call);
+    times.responded({ ...call, weight } as Call);
   }
   expect(timed).toBeLessThan(500);
   expect(quantilesIn(times, clock).get("0.98")).toBeLessThanOrEqual(1);
@@ -73,10 +74,10 @@ test("of a flood few are timed, and stand for all", () => {
 
 test("numbers of every size, and labels in every script, are written as they are", () => {
   const values = [0, 9, 10, 1000, 2 ** 31 - 1, 2 ** 31, 2 ** 53 - 1, -1, 0.000001234567890123456, NaN];
-  const page = new Exposition();
-  const family = page.gauge("a", "b");
+  const exposition = new Exposition();
+  const family = exposition.gauge("a", "b");
   for (const value of values) family.add(value, { group: "그룹\n".repeat(100) });
-  expect(Buffer.concat(page.pieces()).toString().split("\n").slice(2, -1)).toEqual(
+  expect(Buffer.concat(exposition.pieces()).toString().split("\n").slice(2, -1)).toEqual(
     values.map((value) => `a{group="${"그룹\\n".repeat(100)}"} ${value}`),
   );
 });

@@ -18,10 +18,10 @@ test("the series of tiered topics are limited, and written in turns", async () =
       return topics;
     },
   } as unknown as Tier;
-  const [clock, page, allowed] = [new BusyClock(), new Exposition(), new Allowance(400)];
-  expect(await clock.turnsOf(() => addTier(page, tier, allowed, new Turn(clock)), 0.1)).toBeGreaterThan(10);
+  const [clock, exposition, allowed] = [new BusyClock(), new Exposition(), new Allowance(400)];
+  expect(await clock.turnsOf(() => addTier(exposition, tier, allowed, new Turn(clock)), 0.1)).toBeGreaterThan(10);
   expect(
-    Buffer.concat(page.pieces())
+    Buffer.concat(exposition.pieces())
       .toString()
       .match(/^millrace_remote_bytes/gm),
   ).toHaveLength(400);

@@ -22,13 +22,13 @@ function open(properties: [string, string][] = [], { authenticates = false, list
     closeIdlest() {},
     peers: { listener, connectionsMax: () => 2, claimsToBePeer },
     authenticates: () => authenticates,
-    serve: (socket, visitor) => {
-      served.push(visitor);
+    serve: (socket, client) => {
+      served.push(client);
       return {
         onData: (bytes) => void socket.write(bytes, 0, bytes.length),
         onWritable() {},
         onEnd() {},
-        onClose: () => admission.left(visitor),
+        onClose: () => admission.left(client),
       };
     },
   });

@@ -16,8 +16,8 @@ import { managesAcls } from "../../../../engine/tools/ui/acl_rows.ts";
 import { Chance } from "../../../support/chance.ts";
 import { bootstrapped, numberedId, planContext, replayed } from "../../../support/images.ts";
 import {
-  judge,
-  judgeAny,
+  decide,
+  decideAny,
   randomAclWithRanges,
   randomQuestionForRanges,
 } from "../../../support/metadata/random_acls.ts";
@@ -81,8 +81,8 @@ test("the index decides like a linear scan, also after removals", () => {
     for (let count = 0; count < 40; count++) {
       const asked = randomQuestionForRanges(chance);
       const [type, operation] = [asked.resourceType as ResourceType, asked.operation as Operation];
-      expect(includesOperation(index.allowed(asked, type, asked.name), operation)).toBe(judge(acls, asked));
-      expect(index.isAllowedOnAny(asked, type, operation)).toBe(judgeAny(acls, asked));
+      expect(includesOperation(index.allowed(asked, type, asked.name), operation)).toBe(decide(acls, asked));
+      expect(index.isAllowedOnAny(asked, type, operation)).toBe(decideAny(acls, asked));
     }
   }
 });
@@ -90,7 +90,7 @@ test("the index decides like a linear scan, also after removals", () => {
 test("addresses match in the forms in which sockets report them", () => {
   const image = replayed(NEW, [reading("10.0.0.0/8"), reading("fe80::/10")].map(adding));
   const authorizer = new Authorizer(SETTINGS, () => image, SILENT_LOGGER);
-  const reads = (address: string): boolean => authorizer.rightsOf(ALICE, address).has(READ_TOPIC, "t");
+  const reads = (address: string): boolean => authorizer.permissionsOf(ALICE, address).has(READ_TOPIC, "t");
   expect(["10.1.2.3", "::ffff:10.1.2.3", "fe80::1%eth0"].map(reads)).toEqual([true, true, true]);
   expect(["11.1.2.3", "::a01:203", "fec0::1", ""].map(reads)).toEqual([false, false, false, false]);
 });
@@ -101,10 +101,10 @@ test("a range that an earlier release stored matches nobody until metadata.versi
   const warnings: unknown[] = [];
   const logger = { ...SILENT_LOGGER, warn: (_: string, fields?: unknown) => void warnings.push(fields) };
   const authorizer = new Authorizer(SETTINGS, () => image, logger);
-  const clients = ["10.0.0.1", "11.0.0.1"].map((address) => authorizer.rightsOf(ALICE, address));
-  expect(clients.map((rights) => rights.has(READ_TOPIC, "t"))).toEqual([false, true]);
+  const clients = ["10.0.0.1", "11.0.0.1"].map((address) => authorizer.permissionsOf(ALICE, address));
+  expect(clients.map((permissions) => permissions.has(READ_TOPIC, "t"))).toEqual([false, true]);
   image = replayed(image, [RAISE]);
-  expect(clients.map((rights) => rights.has(READ_TOPIC, "t"))).toEqual([true, false]);
+  expect(clients.map((permissions) => permissions.has(READ_TOPIC, "t"))).toEqual([true, false]);
   expect(warnings).toEqual([{ count: 2 }]);
 });
 

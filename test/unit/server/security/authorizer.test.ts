@@ -36,8 +36,8 @@ test("the first ACLs load in turns, and a decision that cannot wait sees them al
   expect(patient.catchUp(clock)).toBeNull();
   const hurried = new Authorizer(SETTINGS, () => image, SILENT_LOGGER);
   const loaded = hurried.catchUp(clock);
-  const rights = hurried.rightsOf(ALICE, "10.0.0.1");
-  expect(MANY.every((_, id) => rights.has(READ_TOPIC, `t${id}`))).toBe(true);
+  const permissions = hurried.permissionsOf(ALICE, "10.0.0.1");
+  expect(MANY.every((_, id) => permissions.has(READ_TOPIC, `t${id}`))).toBe(true);
   await loaded;
 });
 
@@ -45,14 +45,14 @@ test("a deletion behind a large change is in force when its catch-up resolves", 
   const clock = new BusyClock();
   let image: MetadataImage = replayed(EMPTY_IMAGE, [allowing(COUNT)]);
   const authorizer = new Authorizer(SETTINGS, () => image, SILENT_LOGGER);
-  const rights = authorizer.rightsOf(ALICE, "10.0.0.1");
+  const permissions = authorizer.permissionsOf(ALICE, "10.0.0.1");
   expect(authorizer.catchUp(clock)).toBeNull();
   image = replayed(image, MANY);
   expect(authorizer.catchUp(clock)).not.toBeNull();
-  expect(rights.has(READ_TOPIC, `t${COUNT}`)).toBe(true);
+  expect(permissions.has(READ_TOPIC, `t${COUNT}`)).toBe(true);
   image = replayed(image, [...MANY.keys(), COUNT].slice(1).map(removing));
   await authorizer.catchUp(clock);
-  expect([0, 1, COUNT].map((id) => rights.has(READ_TOPIC, `t${id}`))).toEqual([true, false, false]);
+  expect([0, 1, COUNT].map((id) => permissions.has(READ_TOPIC, `t${id}`))).toEqual([true, false, false]);
 });
 
 test("between two images, every decision is that of one of them", () => {

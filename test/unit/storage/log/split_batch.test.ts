@@ -1,7 +1,7 @@
 /** Batches too large to decompress in one piece are split into batches with the same records, and can be compacted. */
 import { expect, test } from "bun:test";
 import { INT64_MAX } from "../../../../engine/core/base/int64.ts";
-import { RecordHeads } from "../../../../engine/storage/log/record_headers.ts";
+import { RecordHeaderParser } from "../../../../engine/storage/log/record_headers.ts";
 import { createLogEnvironment } from "../../../../engine/storage/segment/log_environment.ts";
 import { splitBatch } from "../../../../engine/storage/cleaner/split_batch.ts";
 import { batchesIn, recordsOfBatch } from "../../../../engine/core/model/batch_run.ts";
@@ -96,7 +96,7 @@ test.each([1, 2, 3, 7, 1_000])("record heads are read from pieces of %d bytes", 
     timestamp: (NOW + at * 100_000) as TimestampMs,
   }));
   const bytes = makeBatch(timed).subarray(batch.RECORDS_AT);
-  const [heads, seen] = [new RecordHeads(), [] as number[][]];
+  const [heads, seen] = [new RecordHeaderParser(), [] as number[][]];
   for (let at = 0; at < bytes.length; at += size)
     heads.take(bytes.subarray(at, at + size), (...deltas) => seen.push(deltas));
   expect([seen, heads.isComplete, heads.largestRecordBytes]).toEqual([

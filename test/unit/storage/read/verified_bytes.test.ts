@@ -38,8 +38,8 @@ test("bytes that another process may have read back are forgotten before any are
     (verified) => verified.add(10, 20, 2 as Offset),
   ];
   for (const use of uses) {
-    const answers = [false, true];
-    const verified = new VerifiedBytes({ ...UNSHARED, mayBeReloaded: () => answers.shift() ?? false });
+    const responses = [false, true];
+    const verified = new VerifiedBytes({ ...UNSHARED, mayBeReloaded: () => responses.shift() ?? false });
     verified.add(0, 10, 1 as Offset);
     use(verified);
     expect(verified.runAt(0)).toBeNull();

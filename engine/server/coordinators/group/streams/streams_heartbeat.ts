@@ -152,16 +152,16 @@ export function planStreamsHeartbeat(
   const epoch = planEpoch(group, isChanged, topology, configured, context, records); // 4
   const target = planTarget(group, updated, epoch, configured, context, records, statuses); // 5
   const reported = replaced === null ? request.reported : NOTHING_REPORTED;
-  const { settled, timers } = planStep(group, updated, target, reported, records); // 6
+  const { reconciled, timers } = planStep(group, updated, target, reported, records); // 6
   if (configured.problem !== null) statuses.push(configured.problem);
   if (request.apiVersion >= MISSING_TAGS_SINCE_VERSION) statuses.push(...missingTags(updated, context.rules));
   // A member whose reported tasks differ from its assignment missed the last response. Kafka does not resend them.
-  const isBehind = request.reported !== null && !isReported(settled.assigned, request.reported);
+  const isBehind = request.reported !== null && !isReported(reconciled.assigned, request.reported);
   const sendsTasks =
-    request.memberEpoch === JOIN_EPOCH || isBehind || !sameOwnedTasks(member.assigned, settled.assigned);
-  const tasks = sendsTasks ? settled.assigned : null;
+    request.memberEpoch === JOIN_EPOCH || isBehind || !sameOwnedTasks(member.assigned, reconciled.assigned);
+  const tasks = sendsTasks ? reconciled.assigned : null;
   const isEndpointChanged = !sameEndpoint(member.userEndpoint, updated.userEndpoint);
-  return { records, timers, answer: { member: settled, tasks, statuses, configured, isEndpointChanged } };
+  return { records, timers, answer: { member: reconciled, tasks, statuses, configured, isEndpointChanged } };
 }
 
 /** Removes the members, which releases their tasks, and bumps the group epoch once. */
@@ -347,21 +347,21 @@ function planStep(
   target: MemberTarget,
   reported: ReportedTasks | null,
   records: StateRecord[],
-): { readonly settled: StreamsMember; readonly timers: readonly TimerChange[] } {
+): { readonly reconciled: StreamsMember; readonly timers: readonly TimerChange[] } {
   const { memberId } = updated;
-  if (isReconciled(updated, target.epoch)) return { settled: updated, timers: [] };
-  const settled = reconcileTasks(updated, {
+  if (isReconciled(updated, target.epoch)) return { reconciled: updated, timers: [] };
+  const reconciled = reconcileTasks(updated, {
     targetEpoch: target.epoch,
     target: target.tasks,
     isFree: (kind, subtopologyId, partition) => group.isFree(updated, kind, subtopologyId, partition),
     reported,
   });
-  if (sameAssignment(settled, updated)) return { settled, timers: [] };
-  records.push(currentRecord(group.groupId, settled));
-  const { epoch, rebalanceTimeoutMs: delayMs, state } = settled;
+  if (sameAssignment(reconciled, updated)) return { reconciled, timers: [] };
+  records.push(currentRecord(group.groupId, reconciled));
+  const { epoch, rebalanceTimeoutMs: delayMs, state } = reconciled;
   const timer: TimerChange =
     state === MemberState.UNREVOKED_TASKS
       ? { kind: "start", timer: "rebalance", memberId, delayMs, epoch }
       : { kind: "stop", timer: "rebalance", memberId };
-  return { settled, timers: [timer] };
+  return { reconciled, timers: [timer] };
 }

@@ -78,7 +78,7 @@ function advance(member: StreamsMember, epoch: number, goal: TaskGoal): StreamsM
     epoch: goal.targetEpoch,
     previousEpoch: member.epoch,
     state: hasUnreleased ? MemberState.UNRELEASED_TASKS : MemberState.STABLE,
-    assigned: byKind((kind) => parts[kind].settled),
+    assigned: byKind((kind) => parts[kind].reconciled),
     revoking: NO_OWNED_TASKS,
   };
 }
@@ -96,7 +96,7 @@ interface Division {
   /** What it must revoke. */
   readonly surplus: MutableOwned<string>;
   /** What it has afterwards, which includes the free tasks of the target. */
-  readonly settled: MutableOwned<string>;
+  readonly reconciled: MutableOwned<string>;
   /** Another member still owns a task of the target. */
   readonly hasUnreleased: boolean;
 }
@@ -110,18 +110,18 @@ interface Division {
  *   standby and warm-up    swap at once, because a client runs both alike
  */
 function divide(member: StreamsMember, kind: TaskKind, goal: TaskGoal): Division {
-  const division = { kept: new Map(), surplus: new Map(), settled: new Map(), hasUnreleased: false };
+  const division = { kept: new Map(), surplus: new Map(), reconciled: new Map(), hasUnreleased: false };
   for (const [subtopologyId, epochs] of member.assigned[kind]) {
     for (const [partition, since] of epochs) {
       const role = TASK_KINDS.find((other) => hasPartition(goal.target[other], subtopologyId, partition));
       const add = (tasks: MutableOwned<string>): void => addOwned(tasks, subtopologyId, partition, since);
       if (hasPartition(goal.target[kind], subtopologyId, partition)) {
         add(division.kept);
-        add(division.settled);
+        add(division.reconciled);
       } else if (kind === "active" || role === undefined) add(division.surplus);
       else if (role === "active") {
         add(division.kept);
-        if (!goal.isFree(role, subtopologyId, partition)) add(division.settled);
+        if (!goal.isFree(role, subtopologyId, partition)) add(division.reconciled);
       } else if (!goal.isFree(role, subtopologyId, partition)) add(division.surplus);
     }
   }
@@ -134,7 +134,7 @@ function divide(member: StreamsMember, kind: TaskKind, goal: TaskGoal): Division
         division.hasUnreleased = true;
         continue;
       }
-      addOwned(division.settled, subtopologyId, partition, since);
+      addOwned(division.reconciled, subtopologyId, partition, since);
       if (CONVERTED_FROM[kind].some(isOwnedAs)) addOwned(division.kept, subtopologyId, partition, since);
     }
   }

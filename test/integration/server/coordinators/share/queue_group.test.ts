@@ -269,9 +269,9 @@ test("bad acknowledgements are refused, and finish no job", async () => {
     [0, 0],
   ];
   for (const said of bad) expect(await say(said), String(said)).toEqual([INVALID_REQUEST]);
-  const stranger = await consumer();
-  await stranger.member.fetch(jobs().topicId, { 0: [] });
-  expect(await stranger.say([0, 0, REJECT])).toEqual([INVALID_RECORD_STATE]);
+  const outsider = await consumer();
+  await outsider.member.fetch(jobs().topicId, { 0: [] });
+  expect(await outsider.say([0, 0, REJECT])).toEqual([INVALID_RECORD_STATE]);
   const ofOtherGroup = await consumer("other");
   await ofOtherGroup.member.fetch(jobs().topicId, { 0: [] });
   expect(await ofOtherGroup.say([0, 0, Acknowledgement.RETURN])).toEqual([INVALID_REQUEST]);

@@ -39,7 +39,7 @@ const without = (work: (world: World) => Promise<Value>): Promise<Value> =>
 
 type Asking = (world: World) => Promise<Value>;
 const cases = (api: string, responses: Record<string, Asking>): ErrorCase[] =>
-  Object.entries(responses).map(([code, answer]) => ({ api, code: code as ErrorCase["code"], answer }));
+  Object.entries(responses).map(([code, response]) => ({ api, code: code as ErrorCase["code"], answer: response }));
 
 const describeGroup =
   (groupId: string): Asking =>

@@ -60,7 +60,7 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
   "group.share.max.share.sessions": "integration/server/kafka/error_codes/cases_shares.ts",
   "group.share.max.size": "integration/server/kafka/error_codes/cases_shares.ts",
   "group.streams.assignors": "unit/core/config/group_configs.test.ts",
-  "group.streams.rack.aware.assignment.tags": "unit/server/coordinators/group/streams/stories.test.ts",
+  "group.streams.rack.aware.assignment.tags": "unit/server/coordinators/group/streams/scenarios.test.ts",
   "group.streams.topology.description.plugin.class": "unit/core/config/group_configs.test.ts",
   "group.streams.max.size": "integration/server/kafka/error_codes/cases_streams.ts",
   "listener.security.protocol.map": "unit/core/config/chosen_listener.test.ts",

@@ -69,7 +69,7 @@ test("nobody: no tasks", () => expect(assignSticky([], [stateful("0", 3)], 1).si
 test("whoever comes and goes: all is assigned once, evenly, and few tasks move", () => {
   const chance = new Chance(7);
   const between = (least: number, most: number) => least + chance.below(most - least + 1);
-  for (let story = 0; story < 60; story++) {
+  for (let scenario = 0; scenario < 60; scenario++) {
     const tasks = Array.from({ length: between(1, 4) }, (_, index) => stateful(String(index), between(1, 12)));
     const total = tasks.reduce((sum, { taskCount }) => sum + taskCount, 0);
     const replicas = between(0, 2);
