@@ -2,6 +2,7 @@ import { X509Certificate, createPublicKey, webcrypto } from "node:crypto";
 import { isIP } from "node:net";
 import * as asn1js from "asn1js";
 import * as pki from "pkijs";
+import { inFull, parseIpAddress } from "../../core/base/ip_address.ts";
 import { derOf, pemOf } from "./pem.ts";
 
 /** A certificate and its private key, both as PEM. */
@@ -84,7 +85,7 @@ export async function makeIdentity(options: CertificateOptions): Promise<Identit
 export function hostsOf(certificate: string): string[] {
   const names = new X509Certificate(certificate).subjectAltName ?? "";
   const hosts = names.split(", ").map((name) => name.replace(/^(DNS|IP Address):/, ""));
-  return hosts.filter((host) => host !== "").map((host) => (isIP(host) === 6 ? shortestForm(host) : host));
+  return hosts.filter((host) => host !== "").map((host) => (isIP(host) === 6 ? inFull(host) : host));
 }
 
 export function endOf(certificate: string): Date {
@@ -104,29 +105,9 @@ function bitsOf({ bytes, unusedBits }: typeof AUTHORITY_USAGE): asn1js.BitString
 }
 
 function alternativeName(host: string): pki.GeneralName {
-  if (isIP(host) === 0) return new pki.GeneralName({ type: DNS_NAME, value: host });
-  const value = new asn1js.OctetString({ valueHex: addressBytes(host) });
-  return new pki.GeneralName({ type: IP_ADDRESS, value });
-}
-
-function addressBytes(host: string): ArrayBuffer {
-  if (isIP(host) === 4) return new Uint8Array(host.split(".").map(Number)).buffer;
-  const [head = "", tail] = shortestForm(host).split("::");
-  const [first, last] = [groupsOf(head), groupsOf(tail)];
-  const zeros = new Array<number>(8 - first.length - last.length).fill(0);
-  return new Uint8Array([...first, ...zeros, ...last].flatMap((group) => [group >> 8, group & 255])).buffer;
-}
-
-/** Canonicalizes an IPv6 address, including one that ends in an IPv4 address. */
-function shortestForm(host: string): string {
-  return new URL(`http://[${host}]`).hostname.slice(1, -1);
-}
-
-function groupsOf(text = ""): number[] {
-  return text
-    .split(":")
-    .filter((group) => group !== "")
-    .map((group) => Number.parseInt(group, 16));
+  const address = parseIpAddress(host);
+  if (address === null) return new pki.GeneralName({ type: DNS_NAME, value: host });
+  return new pki.GeneralName({ type: IP_ADDRESS, value: new asn1js.OctetString({ valueHex: address.buffer }) });
 }
 
 /** A serial number must be positive and unique. */

@@ -1,7 +1,8 @@
 /** Key stores and trust stores in any format, as PEM text. Errors: UsageError, which holds no secret. */
 import { readFileSync } from "node:fs";
 import type * as Tls from "node:tls";
-import { chainOf, expiryOf, isCertificate, pemBlocks } from "./pem.ts";
+import { isCertificate, pemBlocks } from "./pem.ts";
+import { chainOf, expiryOf } from "./x509.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type { TlsStore } from "../../core/config/tls_settings.ts";
 import { isJks, keyOfJks } from "./jks.ts";

@@ -1,7 +1,8 @@
 import type * as Crypto from "node:crypto";
-import { chainOf, pemOf } from "./pem.ts";
-import { contentOf, decode, derOf, identifierOf, numberOf, partsOf } from "./ber.ts";
-import type { Element } from "./ber.ts";
+import { pemOf } from "./pem.ts";
+import { chainOf } from "./x509.ts";
+import { berContent, decodeBer, berToDer, berIdentifier, berNumber, berParts } from "./ber.ts";
+import type { BerElement } from "./ber.ts";
 import { isJks, trustedOfJks } from "./jks.ts";
 import { decryptLegacy, isLegacyScheme } from "./legacy_pkcs12.ts";
 
@@ -29,17 +30,17 @@ export function keyAndChainOf(store: Buffer, password: string): string[] {
 }
 
 function keyPemOf({ type, value }: Bag, password: string): string {
-  if (type === KEY_BAG) return pemOf("PRIVATE KEY", derOf(partsOf(value)[0]));
-  const [algorithm, content] = partsOf(partsOf(value)[0]);
-  const [scheme, parameters] = partsOf(algorithm);
+  if (type === KEY_BAG) return pemOf("PRIVATE KEY", berToDer(berParts(value)[0]));
+  const [algorithm, content] = berParts(berParts(value)[0]);
+  const [scheme, parameters] = berParts(algorithm);
   // Deno cannot decrypt the older schemes itself.
-  if (!isLegacyScheme(identifierOf(scheme))) return pemOf("ENCRYPTED PRIVATE KEY", derOf(partsOf(value)[0]));
+  if (!isLegacyScheme(berIdentifier(scheme))) return pemOf("ENCRYPTED PRIVATE KEY", berToDer(berParts(value)[0]));
   return pemOf("PRIVATE KEY", decryptedLegacy(scheme, parameters, content, password));
 }
 
 interface Bag {
   readonly type: string;
-  readonly value: Element | undefined;
+  readonly value: BerElement | undefined;
 }
 
 const DATA = "1.2.840.113549.1.7.1";
@@ -64,68 +65,69 @@ const ITERATIONS_MAX = 10_000_000;
 
 /** RFC 7292: the AuthenticatedSafe holds plain or encrypted SafeContents, some of whose bags hold certificates. */
 function bagsOfPkcs12(store: Uint8Array, password: string): Bag[] {
-  const [, outer] = partsOf(decode(store));
-  const [, wrapped] = partsOf(outer);
-  const safes = partsOf(decode(contentOf(partsOf(wrapped)[0])));
+  const [, outer] = berParts(decodeBer(store));
+  const [, wrapped] = berParts(outer);
+  const safes = berParts(decodeBer(berContent(berParts(wrapped)[0])));
   return safes.flatMap((safe) => {
-    const [type, content] = partsOf(safe);
-    const [inner] = partsOf(content);
-    const kind = identifierOf(type);
-    if (kind === DATA) return bagsOf(contentOf(inner));
+    const [type, content] = berParts(safe);
+    const [inner] = berParts(content);
+    const kind = berIdentifier(type);
+    if (kind === DATA) return bagsOf(berContent(inner));
     if (kind !== ENCRYPTED_DATA) throw new RangeError("a safe of an unknown kind");
-    return bagsOf(decrypted(partsOf(inner)[1], password));
+    return bagsOf(decrypted(berParts(inner)[1], password));
   });
 }
 
 function bagsOf(safe: Uint8Array): Bag[] {
-  return partsOf(decode(safe))
-    .map(partsOf)
-    .map(([type, value]) => ({ type: identifierOf(type), value }));
+  return berParts(decodeBer(safe))
+    .map(berParts)
+    .map(([type, value]) => ({ type: berIdentifier(type), value }));
 }
 
 function certificatesOf(bags: readonly Bag[]): Uint8Array[] {
   return bags.flatMap(({ type, value }) => {
     if (type !== CERTIFICATE_BAG) return [];
-    const [, certificate] = partsOf(partsOf(value)[0]);
-    return [contentOf(partsOf(certificate)[0])];
+    const [, certificate] = berParts(berParts(value)[0]);
+    return [berContent(berParts(certificate)[0])];
   });
 }
 
 function decryptedLegacy(
-  scheme: Element | undefined,
-  parameters: Element | undefined,
-  content: Element | undefined,
+  scheme: BerElement | undefined,
+  parameters: BerElement | undefined,
+  content: BerElement | undefined,
   password: string,
 ): Uint8Array {
-  if (numberOf(partsOf(parameters)[1]) > ITERATIONS_MAX) throw new RangeError("encrypted with unsupported parameters");
-  const plain = decryptLegacy(identifierOf(scheme), derOf(parameters), contentOf(content), password);
+  if (berNumber(berParts(parameters)[1]) > ITERATIONS_MAX)
+    throw new RangeError("encrypted with unsupported parameters");
+  const plain = decryptLegacy(berIdentifier(scheme), berToDer(parameters), berContent(content), password);
   // The padding alone lets some wrong passwords through.
   if (plain?.[0] !== 0x30) throw new RangeError("the password is wrong or missing");
   return plain;
 }
 
-function decrypted(encrypted: Element | undefined, password: string): Uint8Array {
-  const [, algorithm, content] = partsOf(encrypted);
-  const [scheme, parameters] = partsOf(algorithm);
-  if (isLegacyScheme(identifierOf(scheme))) return decryptedLegacy(scheme, parameters, content, password);
-  if (identifierOf(scheme) !== PBES2) throw new RangeError("encrypted with an unsupported legacy algorithm");
-  const [derivation, encryption] = partsOf(parameters);
-  const [derivedBy, derivedFrom] = partsOf(derivation);
-  const [salt, iterations, ...others] = partsOf(derivedFrom);
-  const [cipher, vector] = partsOf(encryption);
+function decrypted(encrypted: BerElement | undefined, password: string): Uint8Array {
+  const [, algorithm, content] = berParts(encrypted);
+  const [scheme, parameters] = berParts(algorithm);
+  if (isLegacyScheme(berIdentifier(scheme))) return decryptedLegacy(scheme, parameters, content, password);
+  if (berIdentifier(scheme) !== PBES2) throw new RangeError("encrypted with an unsupported legacy algorithm");
+  const [derivation, encryption] = berParts(parameters);
+  const [derivedBy, derivedFrom] = berParts(derivation);
+  const [salt, iterations, ...others] = berParts(derivedFrom);
+  const [cipher, vector] = berParts(encryption);
   const hashed = others.find((other) => Array.isArray(other.value));
-  const hash = hashed === undefined ? "sha1" : HASHES[identifierOf(partsOf(hashed)[0])];
-  const [name, keyBytes] = CIPHERS[identifierOf(cipher)] ?? [];
-  const count = numberOf(iterations);
-  const isKnown = identifierOf(derivedBy) === PBKDF2 && count <= ITERATIONS_MAX;
+  const hash = hashed === undefined ? "sha1" : HASHES[berIdentifier(berParts(hashed)[0])];
+  const [name, keyBytes] = CIPHERS[berIdentifier(cipher)] ?? [];
+  const count = berNumber(iterations);
+  const isKnown = berIdentifier(derivedBy) === PBKDF2 && count <= ITERATIONS_MAX;
   if (!isKnown || hash === undefined || name === undefined) {
     throw new RangeError("encrypted with an unsupported algorithm or parameters");
   }
   const { createDecipheriv, pbkdf2Sync } = require("node:crypto") as typeof Crypto;
-  const key = pbkdf2Sync(password, contentOf(salt), count, keyBytes!, hash);
-  const decipher = createDecipheriv(name, key, contentOf(vector));
+  const key = pbkdf2Sync(password, berContent(salt), count, keyBytes!, hash);
+  const decipher = createDecipheriv(name, key, berContent(vector));
   try {
-    return Buffer.concat([decipher.update(contentOf(content)), decipher.final()]);
+    return Buffer.concat([decipher.update(berContent(content)), decipher.final()]);
   } catch (error) {
     throw new RangeError("the password is wrong or missing", { cause: error });
   }

@@ -1,7 +1,14 @@
-/** The fields of an X.509 certificate (RFC 5280) that the certificate policy needs. */
-import { derOf, timeOf } from "./pem.ts";
+/** The fields of an X.509 certificate (RFC 5280) that the broker reads itself. */
+import { derOf } from "./pem.ts";
 import { contentOf, elementAt, identifierOf, partsOf } from "../../core/model/der.ts";
 import type { Element } from "../../core/model/der.ts";
+import { subjectOf } from "../../core/model/distinguished_name.ts";
+
+export interface CertificateExpiry {
+  readonly subject: string;
+  /** Milliseconds since 1970. */
+  readonly expiresAtMs: number;
+}
 
 export interface Certificate {
   readonly der: Buffer;
@@ -18,6 +25,7 @@ export interface Certificate {
 
 const TAG_VERSION = 0xa0;
 const TAG_EXTENSIONS = 0xa3;
+const TAG_UTC_TIME = 0x17;
 
 /** Throws RangeError for anything but DER. */
 export function readCertificate(bytes: Uint8Array): Certificate {
@@ -51,4 +59,30 @@ export function readCertificates(all: readonly (string | Uint8Array)[]): Certifi
       return [];
     }
   });
+}
+
+/** Throws RangeError for a PEM block that holds no certificate. */
+export function expiryOf(certificate: string): CertificateExpiry {
+  const { der, expiresAtMs } = readCertificate(derOf(certificate));
+  return { subject: subjectOf(der), expiresAtMs };
+}
+
+/** `leaf`, followed by those of `others` that lead from it towards a root. All are PEM. Throws RangeError. */
+export function chainOf(leaf: string, others: readonly string[]): string[] {
+  const chain = [leaf];
+  for (;;) {
+    const { issuer } = readCertificate(derOf(chain.at(-1)!));
+    const next = others.find((other) => !chain.includes(other) && readCertificate(derOf(other)).subject === issuer);
+    if (next === undefined) return chain;
+    chain.push(next);
+  }
+}
+
+/** Milliseconds since 1970. */
+function timeOf(time: Element | undefined): number {
+  const written = Buffer.from(contentOf(time)).toString("latin1");
+  // RFC 5280: two digits stand for the years 1950 to 2049.
+  const century = time!.tag !== TAG_UTC_TIME ? "" : written < "50" ? "20" : "19";
+  const iso = (century + written).replace(/^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)/, "$1-$2-$3T$4:$5:$6");
+  return Date.parse(iso);
 }

@@ -1,5 +1,5 @@
 /** Finds the ACLs that a broker would store although they do nothing. Each message says what to type. No I/O. */
-import { addressBytes, addressOfBytes } from "../../core/base/ip_address.ts";
+import { inFull } from "../../core/base/ip_address.ts";
 import { ANY_PRINCIPAL, CLUSTER_NAME, Operation, PatternType, ResourceType } from "../../core/model/acl.ts";
 import { SUBJECT_ACL_PREFIX, WILDCARD } from "../../core/model/acl.ts";
 import type { Acl } from "../../core/model/acl.ts";
@@ -96,7 +96,7 @@ function hostRefusal(host: string): string | null {
   const bits = addressBits(host);
   if (bits === null) return refusal("give an IP address such as 10.0.0.1, a range such as 10.0.0.0/8, or * for all");
   if (!bits.includes("1")) return refusal("write * for all");
-  const wanted = addressOfBytes(addressBytes(host)) + (/%.*/.exec(host)?.[0] ?? "");
+  const wanted = inFull(host);
   return wanted === host ? null : refusal(`write ${wanted}`);
 }
 

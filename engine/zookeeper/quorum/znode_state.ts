@@ -1,3 +1,4 @@
+import { isSameSecret } from "../../core/base/constant_time.ts";
 import type { Stepwise } from "../../core/base/steps.ts";
 import { NO_POSITION } from "../../cluster/raft/position.ts";
 import type { LogPosition } from "../../cluster/raft/position.ts";
@@ -167,9 +168,4 @@ function orNull<Result>(read: () => Result): Result | null {
     if (error instanceof WireError) return null;
     throw error;
   }
-}
-
-/** Compares in constant time. */
-export function isSameSecret(one: Uint8Array, other: Uint8Array): boolean {
-  return one.length === other.length && one.reduce((bits, byte, at) => bits | (byte ^ other[at]!), 0) === 0;
 }

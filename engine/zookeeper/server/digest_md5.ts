@@ -1,6 +1,6 @@
 /** The server's side of SASL DIGEST-MD5 (RFC 2831), without integrity or privacy, as ZooKeeper offers it. */
 import { md5 } from "../../io/crypto/old_hashes.ts";
-import { isSameSecret } from "../quorum/znode_state.ts";
+import { isSameSecret } from "../../core/base/constant_time.ts";
 
 const REALM = "zk-sasl-md5";
 const RESPONSE_BYTES_MAX = 4096;

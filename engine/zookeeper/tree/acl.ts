@@ -1,5 +1,7 @@
 /** Access control for znodes. ACLs are not inherited. */
-import { addressBytes } from "../../core/base/ip_address.ts";
+import { addressBytes, addressOfBytes } from "../../core/base/ip_address.ts";
+import { addressBits } from "../../core/model/cidr.ts";
+import type { AddressBits } from "../../core/model/cidr.ts";
 import { OPEN_ACL, Permission } from "../wire/protocol.ts";
 import type { Acl, AclEntry, Identity } from "../wire/protocol.ts";
 
@@ -49,22 +51,16 @@ function names(entry: Identity, identity: Identity): boolean {
   if (identity.scheme === SASL_SUPER.scheme) return entry.scheme === "sasl";
   if (entry.scheme !== identity.scheme) return false;
   if (entry.scheme !== "ip") return entry.id === identity.id;
-  const [network, address] = [networkOf(entry.id), addressBytes(identity.id)];
-  if (network?.bytes.length !== address.length) return false;
-  return address.every((byte, at) => {
-    const bits = Math.max(0, Math.min(8, network.bits - 8 * at));
-    return (byte ^ network.bytes[at]!) >> (8 - bits) === 0;
-  });
+  const network = networkOf(entry.id);
+  return network !== null && addressBits(addressOfBytes(addressBytes(identity.id)))!.startsWith(network);
 }
 
-/** `address` or `address/bits`. Null: it is neither. */
-function networkOf(text: string): { bytes: Uint8Array; bits: number } | null {
-  const [, v4, v6, bits] = /^(?:((?:\d{1,3}\.){3}\d{1,3})|([\da-f:]{2,39}))(?:\/(\d{1,3}))?$/i.exec(text) ?? [];
-  const isValid = v4 === undefined ? URL.canParse(`http://[${v6}]`) : v4.split(".").every((part) => Number(part) < 256);
-  if (!isValid) return null;
-  const bytes = addressBytes(v4 ?? v6!);
-  const prefix = bits === undefined ? 8 * bytes.length : Number(bits);
-  return prefix > 8 * bytes.length ? null : { bytes, bits: prefix };
+/** `address` or `address/bits`. Null: it is neither. The syntax must stay, because logged writes are checked again. */
+function networkOf(text: string): AddressBits | null {
+  const [, address = "", length] = /^(?!.*[\da-f]{5})([\d.]+|[\da-f:]{2,39})(?:\/(\d{1,3}))?$/i.exec(text) ?? [];
+  const bits = addressBits(address);
+  if (bits === null || length === undefined) return bits;
+  return Number(length) < bits.length ? bits.slice(0, 1 + Number(length)) : null;
 }
 
 /** Deduplicates a client's ACL and expands its `auth` entries. Returns null if it is invalid. */

@@ -10,6 +10,8 @@ test.each([
   ["2001:DB8::ff00:42:8329", "/2001:db8:0:0:0:ff00:42:8329"],
   ["2001:0db8:0000:0000:0000:ff00:0042:8329", "/2001:db8:0:0:0:ff00:42:8329"],
   ["fe80::", "/fe80:0:0:0:0:0:0:0"],
+  ["::ffff:1.2.3.4", "/1.2.3.4"],
+  ["64:ff9b::1.2.3.4", "/64:ff9b:0:0:0:0:102:304"],
 ])("%p is told as %p", (address, told) => {
   expect(clientHostOf(address)).toBe(told);
   expect(clientHostOf(addressOfBytes(addressBytes(address)))).toBe(told);
