@@ -15,13 +15,22 @@ export type JobKind = (typeof JobKind)[keyof typeof JobKind];
 
 const SLOT_BYTES = 128;
 const SLOTS_A_MAPPING = 512;
-const [ID, FD, IS_LISTENER, SEND_STATE, JOB_KIND, JOB_SENT] = [0, 1, 2, 3, 4, 5];
+const ID = 0;
+const FD = 1;
+const IS_LISTENER = 2;
+const SEND_STATE = 3;
+const JOB_KIND = 4;
+const JOB_SENT = 5;
 const BLOCKED_AT = 12;
 /** The first tick after the machine has started. */
 const LONG_AGO = 1;
-const [TARGET_LEFT, READ_MAX, READ_UNTIL] = [22, 23, 25];
-const [JOB_ADDRESS, TARGET_ADDRESS] = [3, 10];
-const [SEND_RUNNING, SEND_WATCHED] = [1, 2];
+const TARGET_LEFT = 22;
+const READ_MAX = 23;
+const READ_UNTIL = 25;
+const JOB_ADDRESS = 3;
+const TARGET_ADDRESS = 10;
+const SEND_RUNNING = 1;
+const SEND_WATCHED = 2;
 
 const ADDRESS_BYTES = 32;
 const AF_INET = 2;

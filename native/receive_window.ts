@@ -1,7 +1,11 @@
 import type { ShimSymbols } from "./symbols.ts";
 
-const [SOL_SOCKET, SO_RCVBUF, SO_BUF_LOCK, RECEIVE_LOCK] = [1, 8, 72, 2];
-const [IPPROTO_TCP, TCP_WINDOW_CLAMP] = [6, 10];
+const SOL_SOCKET = 1;
+const SO_RCVBUF = 8;
+const SO_BUF_LOCK = 72;
+const RECEIVE_LOCK = 2;
+const IPPROTO_TCP = 6;
+const TCP_WINDOW_CLAMP = 10;
 
 /**
  * Clamps the advertised window and suspends buffer autotuning; Infinity undoes both. Shrinking SO_RCVBUF instead would

@@ -138,7 +138,8 @@ export class OpenPartition<Source extends SourcePartition = SourcePartition> imp
   async #waitUntilStable(offset: number, signal: Pick<AbortSignal, "aborted"> | undefined): Promise<void> {
     const { machine, partition } = this;
     const { lifetime, transactionMsMax } = this.#context;
-    let [seenOffset, silence] = [partition.lastStableOffset, new AwakeTime(machine.clock)];
+    let seenOffset = partition.lastStableOffset;
+    let silence = new AwakeTime(machine.clock);
     while (!this.isStable(offset) && signal?.aborted !== true) {
       this.requireServed();
       if (partition.log.disk.fault !== null) throw partition.log.disk.fault;

@@ -36,7 +36,9 @@ export class OwnedPartition extends OpenPartition<Partition> {
   }
 
   #followChanges(): void {
-    const [{ leaderEpoch, log }, seen, index] = [this.partition, this.#seen, this.indexInUse];
+    const { leaderEpoch, log } = this.partition;
+    const seen = this.#seen;
+    const index = this.indexInUse;
     if (log === seen.log && leaderEpoch === seen.leaderEpoch) return;
     this.#seen = { log, leaderEpoch };
     if (log === seen.log) index?.forgetAppends();

@@ -83,7 +83,8 @@ export class ExpiryClock {
 
   /** For timestamps. What a slow clock stamps would expire early, and other brokers would reject that of a fast one. */
   stampMs(): TimestampMs {
-    const [ownMs, clusterMs] = [this.#clock.wallMs(), this.#clusterLatestMs()];
+    const ownMs = this.#clock.wallMs();
+    const clusterMs = this.#clusterLatestMs();
     return clusterMs > 0 && Math.abs(clusterMs - ownMs) > CORRECTION_MS_MAX ? (clusterMs as TimestampMs) : ownMs;
   }
 

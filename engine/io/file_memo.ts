@@ -2,7 +2,8 @@ import type { Clock } from "./clock.ts";
 import type { Disk, PathFacts } from "./disk.ts";
 
 /** Two changes within one tick of the file system's clock leave the same mtime. FAT's tick is the longest. */
-const [TICK_MS, TICK_MS_COARSE] = [30, 2_100];
+const TICK_MS = 30;
+const TICK_MS_COARSE = 2_100;
 /** Bounds the effect of an mtime that says nothing, as when the file system's clock is set back. */
 const TRUST_MS = 1_000;
 

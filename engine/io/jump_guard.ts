@@ -48,7 +48,8 @@ export class JumpGuard {
   }
 
   #read(): { readonly wallMs: number; readonly jumpMs: number } {
-    const [wallMs, nowMs] = [this.#clock.wallMs(), this.#clock.monotonicMs()];
+    const wallMs = this.#clock.wallMs();
+    const nowMs = this.#clock.monotonicMs();
     const offsetMs = wallMs - nowMs;
     const isCurrent = (otherMs: number): boolean => Math.abs(offsetMs - otherMs) <= CORRECTION_MS_MAX;
     const last = this.#jumps.at(-1);

@@ -110,7 +110,8 @@ export class StateMemory {
   /** Null: the caller may add about `bytes`. Otherwise POLICY_VIOLATION. */
   admit(kind: StateKind, bytes: number, addition: Addition = "new"): KafkaError | null {
     if (bytes <= 0) return null;
-    const [account, nowMs] = [this.#accountOf(kind), this.#clock.monotonicMs()];
+    const account = this.#accountOf(kind);
+    const nowMs = this.#clock.monotonicMs();
     const wanted = (): number => account.measuredBytes + account.admittedBytes + bytes;
     const fits = (): boolean => wanted() <= usableBytes(account.limitBytes, addition);
     const isStale =

@@ -161,7 +161,8 @@ function openController(platform: Platform, options: NodeOptions, held: Held): C
     requestMeter,
     znodes,
   } = options;
-  const [net, dialer] = [platform.netOf("controller"), platform.dialerOf("controller")];
+  const net = platform.netOf("controller");
+  const dialer = platform.dialerOf("controller");
   const controller = new ControllerNode({
     ...held,
     clock,

@@ -117,7 +117,7 @@ export class JoinTarget {
   async patiently<Result>(waitMsMax: number, logger: Logger, work: () => Promise<Result>): Promise<Result> {
     const clock = new SystemClock();
     const untilMs = clock.monotonicMs() + waitMsMax;
-    for (let [turn, closings] = [0, 0]; ; turn++) {
+    for (let turn = 0, closings = 0; ; turn++) {
       try {
         return await work();
       } catch (error) {

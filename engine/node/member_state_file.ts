@@ -25,7 +25,8 @@ export function readMemberState(disk: Disk, dir: string): MemberState | null {
   if (bytes === null) return null;
   const texts = parseProperties(new TextDecoder().decode(bytes));
   const address = parseAddress(texts.get("address") ?? "");
-  const [port = "", joined] = [texts.get("controller.port"), texts.get("joined")];
+  const port = texts.get("controller.port") ?? "";
+  const joined = texts.get("joined");
   if (address === null || joined === undefined || !/^(none|\d+)$/.test(port)) {
     const advice = "delete it, and start with --controller-port and, unless this is the first node, --join";
     throw new DataDirectoryError("DAMAGED", `${path} is damaged: ${advice}`);

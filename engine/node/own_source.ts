@@ -35,7 +35,8 @@ export class OwnSource implements MetadataSource {
     reportLeader(node.quorum.leaderId, node.quorum.epoch);
     // A node that lags may learn the leader's current address only as it catches up.
     node.quorum.onImage(() => {
-      const [known, current] = [leader.address, node.quorum.leaderAddress];
+      const known = leader.address;
+      const current = node.quorum.leaderAddress;
       const isOutdated =
         known === null || (current !== null && (current.host !== known.host || current.port !== known.port));
       if (isOutdated) reportLeader(node.quorum.leaderId, node.quorum.epoch);

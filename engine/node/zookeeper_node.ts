@@ -38,8 +38,10 @@ export function zooKeeperDirectory({ logDir }: ZooConfig): string {
 /** Throws DataDirectoryError or UsageError, and leaves nothing open then. */
 export async function startZooKeeper(platform: Platform, options: ZooKeeperOptions): Promise<Node> {
   const { logger, zookeeper: zoo } = options;
-  const [dir, peerPort] = [zooKeeperDirectory(zoo), peerPortOf(zoo)];
-  const [disk, net] = [platform.diskOf(dir), platform.netOf("controller")];
+  const dir = zooKeeperDirectory(zoo);
+  const peerPort = peerPortOf(zoo);
+  const disk = platform.diskOf(dir);
+  const net = platform.netOf("controller");
   const lifetime = new Lifetime(platform.clock);
   const connect = peerConnector(platform, zoo, lifetime);
   const found = findData(disk, zoo);

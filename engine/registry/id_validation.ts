@@ -99,7 +99,8 @@ export class IdValidation {
     strategy: SubjectStrategy,
   ): Promise<string | null> {
     const key = `${id} ${side} ${strategy} ${topic}`;
-    const [checkedMs, nowMs] = [this.#accepted.get(key), this.#clock.monotonicMs()];
+    const checkedMs = this.#accepted.get(key);
+    const nowMs = this.#clock.monotonicMs();
     if (checkedMs !== undefined && nowMs - checkedMs < FRESH_MS) return null;
     const lookUp = (): Promise<string | null> => this.#remember(key, this.#problemOf(id, topic, side, strategy));
     if (checkedMs !== undefined) {

@@ -218,13 +218,15 @@ export class Registry implements RegistryService {
   }
 
   async #askLeader(request: RegistryRequest, caller: RegistryCaller | null, waitMs: number): Promise<RegistryResponse> {
-    const [{ store }, brokerId] = [this.#parts, this.#leader()];
+    const { store } = this.#parts;
+    const brokerId = this.#leader();
     if (brokerId === store.nodeId) return this.respondAsLeader(request, caller);
     return forward(store, this.#lifetime, { brokerId, request, caller, waitMs });
   }
 
   #follow(before: MetadataImage, now: MetadataImage): void {
-    const [wasOurs, isOurs] = [isRegistryTopic(before, SCHEMAS_TOPIC), isRegistryTopic(now, SCHEMAS_TOPIC)];
+    const wasOurs = isRegistryTopic(before, SCHEMAS_TOPIC);
+    const isOurs = isRegistryTopic(now, SCHEMAS_TOPIC);
     if (isOurs && !wasOurs) this.#reload(); // until the takeover, another registry may have written
     if (wasOurs && !isOurs && this.#hasPort)
       this.#parts.logger.warn(`the schema registry stops: ${this.#whyUnusable()}`);

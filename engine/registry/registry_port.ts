@@ -142,7 +142,8 @@ export function listening({ host, port }: HostAndPort, listen: () => Listener): 
 
 /** Stops DNS rebinding and cross-site requests. Clients on other machines use names that this node cannot know. */
 function requireOwnSite(request: HttpRequest, boundHost: string, names: readonly string[]): void {
-  const [host, origin] = [request.headers.get("host"), request.headers.get("origin")];
+  const host = request.headers.get("host");
+  const origin = request.headers.get("origin");
   if (host !== undefined && (isFromBrowser(request) || isLoopback(boundHost)) && !isForOwnHost(request, names)) {
     throw new RegistryError(RegistryCode.FORBIDDEN, "Unknown Host: use the address, or allow it with --page-name");
   }

@@ -36,7 +36,8 @@ type Place = Pick<ZooConfig, "autocreates" | "dataDir" | "logDir" | "servers">;
 /** Throws DataDirectoryError. */
 export function planData(found: FoundData, { autocreates, dataDir, logDir, servers }: Place): DataPlan {
   const { log, note, otherLogDir, version2Zxid } = found;
-  const [own, notePath] = [`${logDir}/millrace`, `${dataDir}/${DATA_NOTE_FILE}`];
+  const own = `${logDir}/millrace`;
+  const notePath = `${dataDir}/${DATA_NOTE_FILE}`;
   const importedZxid = note?.importedZxid ?? 0;
   const isChanged = version2Zxid !== 0 && version2Zxid !== importedZxid;
   if (log === "used") {

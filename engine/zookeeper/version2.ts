@@ -32,7 +32,8 @@ interface Numbered {
   readonly zxid: number;
 }
 
-const [SNAPSHOT_MAGIC, LOG_MAGIC] = [0x5a4b534e, 0x5a4b4c47];
+const SNAPSHOT_MAGIC = 0x5a4b534e;
+const LOG_MAGIC = 0x5a4b4c47;
 const FILE_HEADER_BYTES = 16;
 const END_OF_TRANSACTION = 0x42;
 const EPHEMERAL = 1;
@@ -60,13 +61,18 @@ export function lastZxidIn(disk: DiskLookup, { dataDir, logDir }: Version2Place)
 }
 
 function headerOf(reader: JuteReader): Record<"op" | "timeMs" | "zxid", number> {
-  const [, , zxid, timeMs, op] = [reader.long(), reader.int(), reader.long(), reader.long(), reader.int()];
+  reader.long(); // the session
+  reader.int(); // its request number
+  const zxid = reader.long();
+  const timeMs = reader.long();
+  const op = reader.int();
   return { zxid, timeMs, op };
 }
 
 export function readVersion2(disk: DiskLookup, place: Version2Place): Imported {
   const { dataDir, logDir } = place;
-  const [snapshots, logs] = [filesOf(disk, dataDir, "snapshot"), filesOf(disk, logDir, "log")];
+  const snapshots = filesOf(disk, dataDir, "snapshot");
+  const logs = filesOf(disk, logDir, "log");
   if (disk.realPath(dataDir) !== disk.realPath(logDir) && filesOf(disk, dataDir, "log").length > 0) {
     throw damaged(`${dataDir}/version-2`, "it has transaction logs: remove dataLogDir, or move them there");
   }
@@ -147,9 +153,15 @@ function readSnapshot(bytes: Uint8Array): Map<string, Znode> | null {
   const acls = new Map(reader.list(() => [reader.long(), sharedAcl(reader.acl())] as const));
   const nodes = new Map<string, Znode>();
   for (let path = reader.string(); path !== ROOT; path = reader.string()) {
-    const [data, acl] = [copyOf(reader.buffer()), acls.get(reader.long()) ?? OPEN_ACL];
-    const [czxid, mzxid, ctime, mtime] = [reader.long(), reader.long(), reader.long(), reader.long()];
-    const [version, creates, aversion] = [reader.int(), reader.int(), reader.int()];
+    const data = copyOf(reader.buffer());
+    const acl = acls.get(reader.long()) ?? OPEN_ACL;
+    const czxid = reader.long();
+    const mzxid = reader.long();
+    const ctime = reader.long();
+    const mtime = reader.long();
+    const version = reader.int();
+    const creates = reader.int();
+    const aversion = reader.int();
     const { owner, ttlMs } = lifeOf(reader.int(), reader.int() >>> 0);
     const node = newZnode({ path: path || ROOT, data, acl, owner, ttlMs, zxid: czxid, timeMs: ctime });
     nodes.set(node.path, Object.assign(node, { mzxid, mtime, version, creates, aversion, pzxid: reader.long() }));
@@ -170,7 +182,8 @@ function* transactionsOf(bytes: Uint8Array, path: string): Generator<JuteReader>
   if (new JuteReader(bytes).int() !== LOG_MAGIC) throw damaged(path, "it is no transaction log");
   const reader = new JuteReader(bytes, FILE_HEADER_BYTES);
   while (reader.end - reader.at > 12) {
-    const [checksum, length] = [reader.long(), reader.int()];
+    const checksum = reader.long();
+    const length = reader.int();
     if (length <= 0 || bytes[reader.at + length] !== END_OF_TRANSACTION) {
       if (hasTransactionAfter(bytes, reader.at)) throw damaged(path, `it is damaged at byte ${reader.at}`);
       return;
@@ -184,7 +197,8 @@ function* transactionsOf(bytes: Uint8Array, path: string): Generator<JuteReader>
 
 function hasTransactionAfter(bytes: Uint8Array, from: number): boolean {
   for (let at = from; (at = bytes.indexOf(END_OF_TRANSACTION, at) + 1) > 0 && at + 12 < bytes.length;) {
-    const [start, end] = [at + 12, at + 12 + readInt32(bytes, at + 8)];
+    const start = at + 12;
+    const end = at + 12 + readInt32(bytes, at + 8);
     const isFramed = readInt32(bytes, at) === 0 && end > start && bytes[end] === END_OF_TRANSACTION;
     if (isFramed && adler32(bytes.subarray(start, end)) === readUint32(bytes, at + 4)) return true;
   }
@@ -202,7 +216,9 @@ function replay(nodes: Map<string, Znode>, op: number, reader: JuteReader, zxid:
     case Op.CREATE2:
     case Op.CREATE_CONTAINER:
     case Op.CREATE_TTL: {
-      const [path, data, acl] = [reader.string(), copyOf(reader.buffer()), sharedAcl(reader.acl())];
+      const path = reader.string();
+      const data = copyOf(reader.buffer());
+      const acl = sharedAcl(reader.acl());
       const owner = (op === Op.CREATE || op === Op.CREATE2) && reader.bool() ? EPHEMERAL : 0;
       const creates = reader.int();
       const ttlMs = op === Op.CREATE_TTL ? reader.long() : op === Op.CREATE_CONTAINER ? CONTAINER : 0;
@@ -241,7 +257,8 @@ function replay(nodes: Map<string, Znode>, op: number, reader: JuteReader, zxid:
 }
 
 function adler32(bytes: Uint8Array): number {
-  let [low, high] = [1, 0];
+  let low = 1;
+  let high = 0;
   for (let at = 0; at < bytes.length; at++) {
     low = (low + bytes[at]!) % 65_521;
     high = (high + low) % 65_521;

@@ -30,7 +30,8 @@ export class Doorbell {
     this.#set = set;
     const paired = c.mr_socket_pair(this.#ends);
     if (paired < 0) throw new NativeError("socketpair", paired);
-    const [near, far] = [this.#ends[0]!, this.#ends[1]!];
+    const near = this.#ends[0]!;
+    const far = this.#ends[1]!;
     const fd = (this.#number = c.mr_dup(set));
     if (fd < 0) {
       for (const end of this.#ends) c.mr_close(end);

@@ -4,8 +4,10 @@ import { NativeError } from "../errno.ts";
 import { addon, shim, terminated } from "./addon.ts";
 
 const AF_INET = 2;
-const [SOL_SOCKET, SO_REUSEADDR] = [1, 2];
-const [IPPROTO_IPV6, IPV6_V6ONLY] = [41, 26];
+const SOL_SOCKET = 1;
+const SO_REUSEADDR = 2;
+const IPPROTO_IPV6 = 41;
+const IPV6_V6ONLY = 26;
 const BACKLOG = 512;
 const ADDRESS_BYTES = 32;
 

@@ -58,7 +58,9 @@ export function parseDiff(diff: string): Map<string, NewLines> {
     }
     const hunk = /^@@ -\d+(?:,(\d+))? \+(\d+)(?:,(\d+))? @@/.exec(line);
     if (hunk !== null) {
-      const [removed, first, added] = [Number(hunk[1] ?? 1), Number(hunk[2]), Number(hunk[3] ?? 1)];
+      const removed = Number(hunk[1] ?? 1);
+      const first = Number(hunk[2]);
+      const added = Number(hunk[3] ?? 1);
       for (let at = 0; at < added; at++) lines.add(first + at);
       left = removed + added;
     } else if (line.startsWith("--- ")) {

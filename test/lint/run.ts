@@ -18,6 +18,8 @@ import { gitIn, type NewLines, newLines, whyNoHistory } from "./changes.ts";
 const BASE = "b466281";
 const ROOT = join(import.meta.dir, "../..");
 const UNFORMATTED = "test/lint/unformatted.txt";
+/** The rules of rules.mjs are about style, which older files keep. */
+const OWN_RULE = /\(millrace\(/;
 
 interface Complaint {
   readonly path: string;
@@ -141,7 +143,7 @@ function main(args: readonly string[]): number {
   const complaints = [
     ...lintScripts(scripts),
     ...readOthers(paths.filter((path) => changes.get(path) === "all")),
-  ].filter(({ path, line }) => isNew(changes.get(path), line));
+  ].filter(({ path, line, text }) => isNew(changes.get(path), line) && !(exempt.has(path) && OWN_RULE.test(text)));
   for (const path of unformatted) complaints.push({ path, line: 1, text: "run `npm run format`" });
   for (const { path, line, text } of complaints) console.log(`${path}:${line}: ${text}`);
   console.log(`lint: ${scripts.length} new or changed scripts, ${complaints.length} complaints`);

@@ -211,7 +211,8 @@ function isReported(intact: SimulatedDisk, damaged: SimulatedDisk, dir: string):
 /** Whether the log's last batches are gone without a trace. */
 function looksNeverWritten(intact: SimulatedDisk, damaged: SimulatedDisk, path: string): boolean {
   if (segmentsBeside(intact, path).at(-1) !== path) return false;
-  const [before, after] = [intact.readAll(path)!, damaged.readAll(path) ?? new Uint8Array()];
+  const before = intact.readAll(path)!;
+  const after = damaged.readAll(path) ?? new Uint8Array();
   const firstHit = [...batchesIn(before, 0, before.length)].find(
     ({ end, start }) => Buffer.compare(before.subarray(start, end), after.subarray(start, end)) !== 0,
   );

@@ -14,11 +14,14 @@ import type { Said } from "../support/share/wire_shares.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
 import { SHARE_PROPERTIES, joinShareGroup, shareOffsetsOf } from "./share_harness.ts";
 
-const [GROUP, BROKER, TOPIC] = [32, 4, 2];
+const GROUP = 32;
+const BROKER = 4;
+const TOPIC = 2;
 const ENABLED = { "errors.deadletterqueue.group.enable": "true" };
 const NAME = "errors.deadletterqueue.topic.name";
 const COPY = { "errors.deadletterqueue.copy.record.enable": "true" };
-const [REJECTED, EXHAUSTED] = ["Offset rejected by client.", "Offset delivery count exceeded the threshold."];
+const REJECTED = "Offset rejected by client.";
+const EXHAUSTED = "Offset delivery count exceeded the threshold.";
 const text = (bytes: Uint8Array | null) => bytes && Buffer.from(bytes).toString();
 
 /** The group "g" reads the topic "t" from its start. */
@@ -307,7 +310,8 @@ test("a queue needs share.version 2 and a name that is not internal", () => {
 
 test.each([1, 2, 3, 4])("a kill soon after a rejection loses no letter, seed %d", (seed) => {
   const stage = new Stage(COPY, { replicas: [1, 2, 3], seed });
-  const [{ harness }, chance] = [stage, new Chance(seed)];
+  const { harness } = stage;
+  const chance = new Chance(seed);
   harness.createTopic("dlq.t", [[2, 3, 1]], { ...ENABLED, "min.insync.replicas": "2" });
   const values = Array.from({ length: 6 }, (_, at) => `v${at}`);
   for (const value of values) {

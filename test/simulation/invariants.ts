@@ -120,7 +120,8 @@ export class Invariants {
 export function checkFencing(index: number, log: Uint8Array): void {
   const epochs = new Map<number, number>();
   for (const { start } of batchesIn(log, 0, log.length)) {
-    const [id, epoch] = [producerIdOf(log, start), producerEpochOf(log, start)];
+    const id = producerIdOf(log, start);
+    const epoch = producerEpochOf(log, start);
     const before = epochs.get(id) ?? epoch;
     if (epoch < before)
       throw new Violation(

@@ -7,7 +7,8 @@ import { NOW, makeBatch } from "../support/log_harness.ts";
 import { WholeHarness } from "./whole_harness.ts";
 import { PORT } from "./world.ts";
 
-const [PRODUCERS, BATCHES] = [40, 10];
+const PRODUCERS = 40;
+const BATCHES = 10;
 
 test.each([
   ["commit", "true"],
@@ -30,7 +31,9 @@ test.each([
     world.wait(caller.pause(2_000));
     // Only a request that arrives in pieces has to wait for memory.
     world.network.settings = { ...world.network.settings, latencyMsMin: 20, latencyMsMax: 30, splitOneIn: 1 };
-    const [leader, offsets, beganMs] = [cluster.nodes[0]!, [] as number[], world.time.nowMs];
+    const leader = cluster.nodes[0]!;
+    const offsets = [] as number[];
+    const beganMs = world.time.nowMs;
     const topicData = [
       { name: "t", partitionData: [{ index: 0, records: makeBatch([{ value: new Uint8Array(40_000) }]) }] },
     ];

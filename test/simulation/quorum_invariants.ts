@@ -46,7 +46,8 @@ export class QuorumInvariants {
     });
     quorum.onLeadership({ begin: (epoch, log) => isAlive() && this.#began(node, epoch, log.latest), end() {} });
     const requests: { -readonly [Name in keyof QuorumRequests]: QuorumRequests[Name] } = quorum.requests;
-    const [vote, fetch] = [requests.vote.bind(requests), requests.fetch.bind(requests)];
+    const vote = requests.vote.bind(requests);
+    const fetch = requests.fetch.bind(requests);
     requests.vote = async (request, version) => {
       const response = await vote(request, version);
       const { preVote, replicaEpoch, replicaId } = request.topics[0]!.partitions[0]!;

@@ -172,7 +172,8 @@ async function runLivenessSeeds(): Promise<boolean> {
   const untilMs = performance.now() + count("minutes", Infinity) * 60_000;
   const last = first + count("seeds", values.minutes === undefined ? 100 : Infinity) - 1;
   const failures: Failure[] = [];
-  let [seeds, toldMs] = [0, performance.now()];
+  let seeds = 0;
+  let toldMs = performance.now();
   for (let seed = first; seed <= last && performance.now() < untilMs; seed++) {
     seeds++;
     try {
@@ -187,7 +188,8 @@ async function runLivenessSeeds(): Promise<boolean> {
     toldMs = performance.now();
     process.stderr.write(`${seeds} seeds, ${usedSeconds()} s of processor time\n`);
   }
-  const [failure = null, cpuSeconds] = [failures[0], usedSeconds()];
+  const failure = failures[0] ?? null;
+  const cpuSeconds = usedSeconds();
   say(
     values.json === true
       ? JSON.stringify({ seeds, failures: failures.length, cpuSeconds, failure })

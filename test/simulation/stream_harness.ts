@@ -69,7 +69,8 @@ export class StreamHarness extends ClusterHarness {
     const client = this.world.connect("n1");
     return async (bytes) => {
       const partitionData = [{ index: 0, records: makeBatch([{ value: new Uint8Array(bytes) }]) }];
-      const [beganMs, topicData] = [time.nowMs, [{ name: topic, partitionData }]];
+      const beganMs = time.nowMs;
+      const topicData = [{ name: topic, partitionData }];
       const { responses } = await client.call(PRODUCE, { acks, timeoutMs: 60_000, topicData }, 9);
       const { errorCode } = responses[0]!.partitionResponses[0]!;
       if (errorCode !== 0) throw new Error(`error ${errorCode}`);

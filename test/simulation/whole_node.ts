@@ -102,7 +102,8 @@ export class WholeNode extends Machine {
     { directoryId, disk: original }: Pick<WholeNode, "directoryId" | "disk">,
     kind: "files" | "snapshot",
   ): void {
-    const [from, to] = [original.kill(), (this.disk = this.newDisk())];
+    const from = original.kill();
+    const to = (this.disk = this.newDisk());
     const copy = (dir: string): void => {
       to.makeDirectory(dir);
       for (const { isDirectory, name } of from.listEntries(dir)) {

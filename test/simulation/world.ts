@@ -118,7 +118,8 @@ export class SimulatedNode {
     const random = this.#world.random(`${this.name} ${this.#starts++}`);
     const parts = { clock, random, codecs: new SimulatedCodecs(), logger: this.#logger };
     this.#clock = clock;
-    const [{ disk }, net] = [this, this.#world.network.host(this.name)];
+    const { disk } = this;
+    const net = this.#world.network.host(this.name);
     const objects = this.#world.bucket.clientOf(this.name, clock);
     const platform = {
       ...parts,

@@ -23,7 +23,8 @@ export async function withDatabase<Result>(
   disk: SimulatedDisk,
   work: (db: Database, clock: TickingClock, store: Store) => Promise<Result>,
 ): Promise<Result> {
-  const [clock, firstId] = [new TickingClock(NOW), 1 + 1000 * starts++];
+  const clock = new TickingClock(NOW);
+  const firstId = 1 + 1000 * starts++;
   const machine = { clock, codecs, logger: SILENT_LOGGER, random: new CountingRandom(firstId + 500) };
   const running = (async (): Promise<Result> => {
     const store = await openStore({ disk, clock, firstId, properties: PROPERTIES });

@@ -115,7 +115,8 @@ export class StateMakers {
   }
 
   async producer(producerId: number, firstSequence = 0, batches = 1): Promise<number> {
-    const [partition, nowMs] = [this.#store.partitions.find("t", 0)!, this.#store.clock.wallMs()];
+    const partition = this.#store.partitions.find("t", 0)!;
+    const nowMs = this.#store.clock.wallMs();
     for (let baseSequence = firstSequence; baseSequence < firstSequence + batches; baseSequence++) {
       const result = partition.append([makeBatch(["x"], { producerId, baseSequence, nowMs })], "client");
       if (!result.ok) return result.errorCode;

@@ -32,7 +32,8 @@ for (const fileSystem of ["ext4", "xfs"] as const) {
       ["requests", { requestsPerSecond: 5 * BLOCKS }, 200 - SAVED_MS],
     ])("returns what was written, within its limit of %s", async (_, limit, msMin) => {
       await volume.limit({ ...AMPLE, ...limit });
-      const [before, beganMs] = [volume.counters(), performance.now()];
+      const before = volume.counters();
+      const beganMs = performance.now();
       const copy = join(volume.mountPoint, "copy");
       await mustRun(["dd", `if=${path}`, `of=${copy}`, `bs=${BLOCK_BYTES}`, "iflag=direct"]);
       expect(performance.now() - beganMs).toBeGreaterThanOrEqual(msMin);

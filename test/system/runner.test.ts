@@ -97,7 +97,8 @@ describe(".ci/run", () => {
   });
 
   test("--all includes the gate, and runs each step once", async () => {
-    const [gate, all] = [await runSchedule([]), await runSchedule(["--all"])];
+    const gate = await runSchedule([]);
+    const all = await runSchedule(["--all"]);
     expect([gate.code, all.code]).toEqual([0, 0]);
     expect(gate.steps).not.toContain("kubernetes");
     expect(all.steps).toEqual(expect.arrayContaining([...gate.steps, "kubernetes"]));

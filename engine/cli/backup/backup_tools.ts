@@ -63,7 +63,8 @@ function openPlace(
   clock: SystemClock,
   dataDirs: readonly string[],
 ): BackupPlace {
-  const [url, random] = [parseS3Url(folder), new SystemRandom()];
+  const url = parseS3Url(folder);
+  const random = new SystemRandom();
   if (url !== null) {
     const objects = openObjects(storeSetup(defaultBucket(url.bucket)), clock, random);
     return new BucketPlace(objects, url.prefix, clock, random);

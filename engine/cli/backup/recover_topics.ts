@@ -107,7 +107,8 @@ async function recoverAll(target: Target, topics: readonly StoredTopic[]): Promi
 }
 
 async function recover(target: Target, topic: StoredTopic): Promise<Result> {
-  const [{ cluster, flags, notes }, { note, topicId }] = [target, topic];
+  const { cluster, flags, notes } = target;
+  const { note, topicId } = topic;
   const { topics } = await cluster.any(METADATA, { topics: [{ name: note.name }], allowAutoTopicCreation: false });
   const existing = topics.find((each) => each.topicId === topicId);
   const error = existing === undefined ? await create(target, topic) : null;

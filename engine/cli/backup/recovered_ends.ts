@@ -24,7 +24,8 @@ export async function findShortPartition(
   topic: StoredTopic,
   terminal: Terminal,
 ): Promise<string | null> {
-  const [{ name }, clock] = [topic.note, new SystemClock()];
+  const { name } = topic.note;
+  const clock = new SystemClock();
   const place = await topicToCome(cluster, name, clock, CREATION_MS_MAX);
   const last = await lastSegments(notes, topic);
   const progress = new Progress(name, terminal, clock);
@@ -32,7 +33,8 @@ export async function findShortPartition(
     for (let partition = 0; partition < topic.note.partitions; partition++) {
       if (partition >= place.leaders.length) return `it lacks partition ${partition}`;
       progress.update(partition, topic.note.partitions, "partitions");
-      const [latest, segment] = [await listOffset(cluster, place, partition, LATEST), last.get(partition)];
+      const latest = await listOffset(cluster, place, partition, LATEST);
+      const segment = last.get(partition);
       if (segment === undefined) continue;
       // Clients may have written since, in a later epoch.
       const partitions = [{ partition, leaderEpoch: lastEpochOf(segment) }];

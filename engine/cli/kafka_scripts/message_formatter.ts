@@ -40,9 +40,12 @@ export function messageFormatter(flags: Flags, terminal: Terminal): (timestampTy
     return (bytes: Uint8Array | null): Piece =>
       bytes === null ? (properties.get("null.literal") ?? "null") : read(bytes);
   };
-  const [key, value, header] = [reader("key"), reader("value"), reader("headers")];
+  const key = reader("key");
+  const value = reader("value");
+  const header = reader("headers");
   const shown = FIELDS.filter((field) => isTrue(properties, `print.${field}`, field === "value"));
-  const [between, end] = [properties.get("key.separator") ?? "\t", properties.get("line.separator") ?? "\n"];
+  const between = properties.get("key.separator") ?? "\t";
+  const end = properties.get("line.separator") ?? "\n";
   const comma = properties.get("headers.separator") ?? ",";
   return (timestampType) => {
     const fields: Record<(typeof FIELDS)[number], (record: StoredRecord, partition: number) => Piece[]> = {

@@ -64,7 +64,8 @@ async function resolvePlace(start: NodeStart): Promise<Properties | null> {
 async function storedMembershipProperties(start: NodeStart): Promise<Properties | null> {
   const { config, flags, net } = start;
   const dirs = directoriesOf(config);
-  const [before, wanted] = [readMemberState(systemDisk({ readOnly: true }), dirs[0]), controllerPortFlag(flags)];
+  const before = readMemberState(systemDisk({ readOnly: true }), dirs[0]);
+  const wanted = controllerPortFlag(flags);
   if (before === null && wanted === undefined) return null;
   const nodeId = metaOf(dirs[0])?.nodeId ?? config.nodeId;
   const { controllers, hasOthers, isBlank } = knownCluster(dirs[0], nodeId);
@@ -100,7 +101,8 @@ async function refuseSecondCluster({ config, net }: NodeStart): Promise<void> {
     servers: [server],
     voters,
   } = quorumPlace(config);
-  const [[own], [dir]] = [config.listeners.controllers, directoriesOf(config)];
+  const [own] = config.listeners.controllers;
+  const [dir] = directoriesOf(config);
   if (server === undefined || own === undefined || voters.size > 0) return;
   if (existsSync(`${dir}/${META_PROPERTIES_FILE}`)) return;
   const advertised = controllerEndpoints(config, hostname())[0]!;

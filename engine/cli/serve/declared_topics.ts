@@ -55,7 +55,8 @@ export async function createDeclaredTopics(
   logger: Logger,
 ): Promise<void> {
   const startMs = store.clock.monotonicMs();
-  let [missing, hasToldOfWait] = [topics, false];
+  let missing = topics;
+  let hasToldOfWait = false;
   while (!lifetime.isStopped) {
     missing = missing.filter(({ name }) => store.image.topic(name) === undefined);
     if (missing.length === 0) return;

@@ -49,7 +49,8 @@ function refuse(text: string): never {
 }
 
 export function isEmptyNode(config: BrokerConfig): boolean {
-  const [disk, [dir]] = [systemDisk({ readOnly: true }), directoriesOf(config)];
+  const disk = systemDisk({ readOnly: true });
+  const [dir] = directoriesOf(config);
   return !hasMetadataFiles(disk, `${dir}/${METADATA_LOG_DIRECTORY}`) && topicsWithoutMetadata(disk, dir).length === 0;
 }
 

@@ -40,7 +40,8 @@ export function watchLoop(life: Lifetime, clock: Clock, logger: Logger, meter = 
   let full: { readonly atMs: number; readonly processMs: number; readonly idleMs: number } | null = null;
   const sample = (): void => {
     const cancel = life.after(SAMPLE_MS, sample);
-    const [before, atMs] = [last, clock.monotonicMs()];
+    const before = last;
+    const atMs = clock.monotonicMs();
     last = { atMs, loopMs: meter.loopMs() };
     if (last.loopMs - before.loopMs < FULL_LOOP * (atMs - before.atMs)) return void (full = null);
     full ??= { atMs, processMs: meter.processMs(), idleMs: meter.idleMs() };

@@ -247,7 +247,8 @@ function nodeOptions(config: BrokerConfig, dirs: NodeOptions["dirs"], run: Run, 
   if (isAdopting && isMember(config)) {
     throw new UsageError("--adopt: in a cluster only the controllers create topics; leave it out");
   }
-  const [wasUnused, beganMs] = [isUnused(dirs[0]) && !isAdopting, clock.monotonicMs()];
+  const wasUnused = isUnused(dirs[0]) && !isAdopting;
+  const beganMs = clock.monotonicMs();
   const cancelled = signalled.then(async (name): Promise<never> => {
     if (joinGraceMs > 0) await sleep(clock, joinGraceMs);
     throw new UsageError(`ended by ${name} before this broker had joined the cluster`);

@@ -91,7 +91,8 @@ export function planUi(flags: Flags, probe: Net): UiPlan | null {
 }
 
 function externalRegistryOf(flags: Flags): RegistrySettings | null {
-  const [url, path] = [flags.text("page-registry"), flags.text("page-registry-config")];
+  const url = flags.text("page-registry");
+  const path = flags.text("page-registry-config");
   if (url === undefined && path === undefined) return null;
   const { registryOfFlag } = require("../../tools/shell/registry_file.ts") as typeof RegistryFiles;
   return registryOfFlag("page-registry", url, path === undefined ? null : { flag: "page-registry-config", path });
@@ -104,7 +105,8 @@ export function serveUi(plan: UiPlan, broker: Broker, net: Net, neighbours: Host
   const entrance = entranceNow(broker, host);
   const token = plan.token ?? printed?.token ?? broker.random.uuid();
   const names = [host, ...plan.names, ...Array.from(listeners.advertised.values(), (each) => each.host)];
-  let [ui, uiEntrance]: [UiHandlerModule.UiHandler | null, Entrance] = [null, entrance];
+  let ui: UiHandlerModule.UiHandler | null = null;
+  let uiEntrance: Entrance = entrance;
   const respond = async (request: HttpRequest) => {
     const { UiHandler } = require("../../tools/ui/ui_handler.ts") as typeof UiHandlerModule;
     const now = entranceNow(broker, host);

@@ -24,7 +24,8 @@ export function checkVolumeAccess(dir: string, warn: (text: string) => void): vo
 }
 
 function ownerAdvice(dir: string, path: string): string {
-  const [{ gid, uid }, own] = [statSync(path), process.getuid!()];
+  const { gid, uid } = statSync(path);
+  const own = process.getuid!();
   const problem = `user ${own} cannot write to ${dir}, because ${path} belongs to user ${uid}`;
   if (uid === own) return `user ${own} cannot write to ${path}: run chmod -R u+w on the volume`;
   const chown = `run chown -R ${own} on the volume`;

@@ -52,7 +52,8 @@ async function serveZooKeeper(flags: Flags, positionals: readonly string[], term
   const signals = new Signals(clock);
   const zookeeper = { ...zoo, dataDir: resolve(zoo.dataDir), logDir: resolve(zoo.logDir) };
   const node = await startNode(platform, { zookeeper, logger });
-  const [znodes, dir] = [node.znodes!, zooKeeperDirectory(zookeeper)];
+  const znodes = node.znodes!;
+  const dir = zooKeeperDirectory(zookeeper);
   const status = places.length === 0 ? null : serveStatus(platform, znodes.service!, places);
   tellSystemd(`zookeeper ${zoo.id}`, logger);
   const addresses = znodes.addresses.map(({ host, port }) => formatHostAndPort(host || "0.0.0.0", port));

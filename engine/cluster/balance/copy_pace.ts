@@ -19,7 +19,10 @@ export function neededRate(
   now: ReadonlyMap<string, Copy>,
   elapsedMs: number,
 ): number {
-  let [written, copied, isActive, hasFinished] = [0, 0, false, false];
+  let written = 0;
+  let copied = 0;
+  let isActive = false;
+  let hasFinished = false;
   for (const [key, earlier] of before) {
     const later = now.get(key);
     if (later === undefined) {

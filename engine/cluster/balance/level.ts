@@ -40,7 +40,8 @@ export function* level(brokers: readonly DraftBroker[], measure: Measure): Stepw
   }
   // Transfers from above the mean to below it waste nothing, so they are exhausted first.
   function* direct(from: DraftBroker, to: DraftBroker): Stepwise<boolean> {
-    const [excess, deficit] = [loadOf(from) - mean, mean - loadOf(to)];
+    const excess = loadOf(from) - mean;
+    const deficit = mean - loadOf(to);
     const amount = Math.min(excess, deficit);
     return amount > 0 && Math.max(excess, deficit) > aim && (yield* transferAmount(measure, from, to, amount));
   }
@@ -79,7 +80,8 @@ function narrowsGap(
 function* transferAmount(measure: Measure, from: DraftBroker, to: DraftBroker, amount: number): Stepwise<boolean> {
   const all = yield* candidates(measure, from, to);
   const share = amount / all.reduce((sum, partition) => sum + measure.weightOf(partition), 0);
-  let [seen, taken] = [0, 0];
+  let seen = 0;
+  let taken = 0;
   const take = (partition: DraftPartition): void => {
     const weight = measure.weightOf(partition);
     if (taken + weight / 2 > amount || taken + weight > amount + measure.aim) return;

@@ -232,7 +232,8 @@ export class Mover {
       stored.set(id, await admin.stored(id, moves));
     }
     const sizes = largestSizes(stored.values());
-    let [copied, total] = [this.#finishedBytes, this.#finishedBytes + copiedBytes(this.#waiting)];
+    let copied = this.#finishedBytes;
+    let total = this.#finishedBytes + copiedBytes(this.#waiting);
     for (const [id, { sizes: own }] of stored) {
       const copies = new Map<string, Copy>();
       for (const key of moves.filter((move) => addedBy(move).includes(id)).map(keyOf)) {
@@ -254,7 +255,8 @@ export class Mover {
   async #keepPace(id: number, copies: ReadonlyMap<string, Copy>): Promise<void> {
     const { admin, clock, warn } = this.#options;
     if (this.#options.rate === Infinity) return;
-    const [before, atMs] = [this.#paces.get(id), clock.monotonicMs()];
+    const before = this.#paces.get(id);
+    const atMs = clock.monotonicMs();
     if (before !== undefined && before.copies.size > 0 && atMs - before.atMs < PACE_MS) return;
     this.#paces.set(id, { atMs, copies });
     if (before === undefined || before.copies.size === 0 || this.#obstacle !== null) return;

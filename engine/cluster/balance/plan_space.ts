@@ -83,6 +83,7 @@ function claim(
 }
 
 export function misfitText({ brokerId, move, neededBytes, usableBytes }: Misfit): string {
-  const [needed, usable] = [Math.ceil(neededBytes / 2 ** 20), Math.floor(usableBytes / 2 ** 20)];
+  const needed = Math.ceil(neededBytes / 2 ** 20);
+  const usable = Math.floor(usableBytes / 2 ** 20);
   return `${keyOf(move)} needs ${needed} MiB of free space on broker ${brokerId}, which has ${usable} MiB`;
 }

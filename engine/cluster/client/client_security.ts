@@ -55,7 +55,8 @@ function readCredentials(textOf: SettingText): Credentials {
   }
   const entry = parseJaas(textOf("sasl.jaas.config") ?? "");
   if (typeof entry === "string") throw new UsageError(`sasl.jaas.config: ${entry}`);
-  const [user, password] = [entry.options.get("username"), entry.options.get("password")];
+  const user = entry.options.get("username");
+  const password = entry.options.get("password");
   if (user === undefined || password === undefined) {
     const advice = 'write username="..." and password="..." after the word required';
     throw new UsageError(`sasl.jaas.config: ${advice}`);

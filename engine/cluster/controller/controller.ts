@@ -116,7 +116,8 @@ const TIMER_EARLY_MS_MAX = 2;
 /** A heartbeat within this time shows that a broker lives, although its peers cannot reach it. */
 const SILENCE_MS = 750;
 /** A broker that has been sick for longer has handed over, so there is time to wait for its next regular heartbeat. */
-const [NEW_VERDICT_MS, KNOWN_SILENCE_MS] = [1_500, 3_000];
+const NEW_VERDICT_MS = 1_500;
+const KNOWN_SILENCE_MS = 3_000;
 /** A request waits this long for ack leases, which is well within the default timeouts of clients. */
 const LEASE_WAIT_MS_MAX = 15_000;
 const LEASE_POLL_MS = 25;

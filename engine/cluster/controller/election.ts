@@ -75,7 +75,8 @@ export function elect(
   const firstAlive = replicas.find(canLead);
   const mostComplete = (first: number, isBetter: typeof extendsLog, among?: readonly number[]): number =>
     (among ?? replicas.filter(canLead)).reduce((best, id) => {
-      const [log, other] = [logs.reports.get(id), logs.reports.get(best)];
+      const log = logs.reports.get(id);
+      const other = logs.reports.get(best);
       return log !== undefined && other !== undefined && isBetter(log, other) ? id : best;
     }, first);
   const choice = decide(ELECTION_TABLE, {

@@ -72,7 +72,8 @@ export class LogReports {
       let isPageDue = false;
       let latestMs = -Infinity;
       for (const id of partition.replicas) {
-        const [known, broker] = [this.#brokers.get(id), image.brokers.get(id)];
+        const known = this.#brokers.get(id);
+        const broker = image.brokers.get(id);
         if (known === null || broker === undefined) continue;
         const isAlive = this.#sessions.isAlive(id, broker.epoch, nowMs);
         const last = isAlive ? known?.get(keyOf(topicId, index)) : undefined;

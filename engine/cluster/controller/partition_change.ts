@@ -239,7 +239,8 @@ function lastKnownAfter(
     const restarted = known.restarted.filter((id) => leader >= 0 && id !== leader && !known.witnesses.includes(id));
     return formatLastKnown({ ...known, leader, absent: [], restarted });
   }
-  const [absent, restarted] = [known.absent.filter(isOutside), known.restarted.filter(isOutside)];
+  const absent = known.absent.filter(isOutside);
+  const restarted = known.restarted.filter(isOutside);
   return formatLastKnown({ ...(epochRises ? NOTHING_KNOWN : known), absent, restarted });
 }
 

@@ -48,7 +48,8 @@ export function completedReassignment<Given extends Assignment>(
   const { addingReplicas, isr, removingReplicas, replicas } = given;
   if (addingReplicas.length + removingReplicas.length === 0) return given;
   const stays = (id: number) => !removingReplicas.includes(id);
-  const [left, inSync] = [replicas.filter(stays), isr.filter(stays)];
+  const left = replicas.filter(stays);
+  const inSync = isr.filter(stays);
   const becomesFewer = addingReplicas.length < removingReplicas.length;
   const mustBeInSync = becomesFewer ? left : addingReplicas;
   if (!inSync.some(canLead) || !mustBeInSync.every((id) => inSync.includes(id))) return given;

@@ -70,9 +70,12 @@ export class AutoRebalancer {
 
   async #watch(): Promise<void> {
     const { clock, config, image, logger, role } = this.#options;
-    let [seen, seenBy, dueMs]: [string | null, Controller | null, number] = [null, null, 0];
+    let seen: string | null = null;
+    let seenBy: Controller | null = null;
+    let dueMs: number = 0;
     for (; !this.#lifetime.isStopped; await this.#lifetime.sleep(CHECK_MS)) {
-      const [membership, controller] = [membershipOf(image()), role.active];
+      const membership = membershipOf(image());
+      const controller = role.active;
       if (membership !== seen || controller !== seenBy) {
         [seen, seenBy] = [membership, controller];
         dueMs = clock.monotonicMs() + config.number("auto.replica.rebalance.delay.ms");

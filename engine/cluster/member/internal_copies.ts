@@ -61,7 +61,8 @@ export class InternalCopies {
     } = this.#options;
     const image = this.#options.image();
     if (image === this.#seen) return;
-    const [brokers, topics] = [usableBrokers(image), internalTopics(image)];
+    const brokers = usableBrokers(image);
+    const topics = internalTopics(image);
     const state = [...brokers.map(({ epoch }) => epoch), ...topics.map(({ name }) => name)].join();
     const factor = factorOf(image);
     const records = inSyncRecords(image);

@@ -324,7 +324,8 @@ class ClusterConnection {
     traffic?: Traffic,
   ): Promise<Client> {
     const { clock, dialer } = this.#options;
-    const [clusterId, lifetime] = [this.#clusterId, this.#lifetime];
+    const clusterId = this.#clusterId;
+    const lifetime = this.#lifetime;
     return connectPeer(
       { ...address, clusterId, clientId, clock, dialer, answerMsMax: responseMsMax, lifetime, traffic },
       security.current,

@@ -40,7 +40,9 @@ const CHECK_MS = 500;
 /** A healthy follower fetches several times a second. */
 const CAUGHT_UP_MS_MAX = 3_000;
 const CHANGE_MS_MAX = 30_000;
-const [DESCRIBE_VERSION, ADD_VERSION, REMOVE_VERSION] = [2, 1, 0];
+const DESCRIBE_VERSION = 2;
+const ADD_VERSION = 1;
+const REMOVE_VERSION = 0;
 
 /** A process that was a voter is not added again, because an operator removed it on purpose. */
 export function metadataVoting(quorum: MetadataQuorum, role: ControllerRole): VotingRules {

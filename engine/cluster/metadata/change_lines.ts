@@ -33,7 +33,8 @@ export function logChanges(logger: Logger, image: MetadataImage, delta: ImageDel
 function* ofFeatures(image: MetadataImage, { base }: ImageDelta): Generator<Line> {
   if (base.features.size === 0) return; // a new cluster
   for (const name of new Set([...base.features.keys(), ...image.features.keys()])) {
-    const [from, to] = [base.features.get(name) ?? 0, image.features.get(name) ?? 0];
+    const from = base.features.get(name) ?? 0;
+    const to = image.features.get(name) ?? 0;
     if (from !== to) yield ["info", "feature changed", { name, from, to }];
   }
 }
@@ -64,7 +65,8 @@ function* ofTopics(image: MetadataImage, delta: ImageDelta): Generator<Line> {
   }
   for (const id of delta.changedTopics) {
     const { name: topic, partitions: all } = image.topicById(id)!;
-    const [from, to] = [delta.base.topicById(id)?.partitions.length, all.length];
+    const from = delta.base.topicById(id)?.partitions.length;
+    const to = all.length;
     if (from === to) continue;
     const replicas = all[0]?.replicas.length;
     const own = image.configs(ConfigResourceType.TOPIC, topic);
@@ -76,14 +78,16 @@ function* ofTopics(image: MetadataImage, delta: ImageDelta): Generator<Line> {
 
 function* ofConfigs(image: MetadataImage, { base, changedConfigs }: ImageDelta): Generator<Line> {
   for (const key of changedConfigs) {
-    const [before, now] = [base.parts.configs.get(key), image.parts.configs.get(key)];
+    const before = base.parts.configs.get(key);
+    const now = image.parts.configs.get(key);
     const resource = now ?? before;
     if (resource === undefined || isLeaseResource(resource)) continue;
     const comesOrGoes = image.topic(resource.name)?.id !== base.topic(resource.name)?.id;
     if (resource.type === ConfigResourceType.TOPIC && comesOrGoes) continue;
     const of = { [nameIn(ConfigResourceType, resource.type).toLowerCase()]: resource.name || "(all)" };
     for (const name of changedNames(before?.values, now?.values)) {
-      const [from, to] = [before?.values.get(name), now?.values.get(name)];
+      const from = before?.values.get(name);
+      const to = now?.values.get(name);
       const isSecret = resource.type === ConfigResourceType.BROKER && isSensitive(findBrokerConfig(name));
       // A key may have been pasted into any setting.
       const shown = (value?: string) =>
@@ -119,7 +123,8 @@ function* ofPartitions(image: MetadataImage, delta: ImageDelta): Generator<Line>
 }
 
 function noteLeader(image: MetadataImage, changed: ChangedPartition, note: Note): void {
-  const [from, to] = [changed.before.leader, changed.now.leader];
+  const from = changed.before.leader;
+  const to = changed.now.leader;
   if (from === to) return;
   const isOnlyReplica = changed.now.replicas.every((id) => (id === to) !== changed.before.addingReplicas.includes(id));
   if (isUncleanElection(changed) && isOnlyReplica) {

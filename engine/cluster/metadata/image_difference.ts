@@ -15,7 +15,8 @@ export function* imageDifference(before: MetadataImage, after: MetadataImage): S
     if (old === undefined || !isSameData(old.partitions, topic.partitions)) delta.changedTopics.add(topic.id);
     yield;
   }
-  const [old, now] = [before.parts.configs, after.parts.configs];
+  const old = before.parts.configs;
+  const now = after.parts.configs;
   yield* eachSteps([...old.entries(), ...now.entries()], ([key]) => {
     if (configText(old.get(key)) !== configText(now.get(key))) delta.changedConfigs.add(key);
   });

@@ -33,7 +33,9 @@ const RESTARTED = -3;
 export function parseLastKnown(list: readonly number[]): LastKnown {
   if (list.length === 0) return NOTHING_KNOWN;
   const end = list.includes(RESTARTED) ? list.indexOf(RESTARTED) : list.length;
-  const [head, rest, restarted] = [list[0]!, list.slice(1, end), list.slice(end + 1)];
+  const head = list[0]!;
+  const rest = list.slice(1, end);
+  const restarted = list.slice(end + 1);
   if (head === AFTER_ELECTION) return { ...NOTHING_KNOWN, absent: rest, restarted };
   return { leader: head, witnesses: rest, absent: [], restarted };
 }

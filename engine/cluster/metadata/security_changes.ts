@@ -38,7 +38,8 @@ export function securityChangesRefusal(
       (touches(/^ssl\.key/) ? tryTls({ ...tls.settings, truststore: null }) : null) ??
       (touches(/^ssl\.truststore/) ? tryTls({ ...tls.settings, keystore: null }) : null);
     if (problem !== null) return `Listener ${listener} cannot use this: ${problem}`;
-    const [before, demands] = [effectiveSecurity(listener, started, config).tls, peerDemandsOf(then, listener)];
+    const before = effectiveSecurity(listener, started, config).tls;
+    const demands = peerDemandsOf(then, listener);
     if (before === null || demands === null || !touches(/^ssl\.(key|truststore)/)) continue;
     const fault = tryTls(tls.settings, { listener, demands, before: before.settings });
     if (fault !== null) return `Listener ${listener} cannot use this: ${fault}`;

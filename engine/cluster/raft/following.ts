@@ -163,7 +163,8 @@ export class Following {
     if (this.#lifetime.isStopped) return; // F2
     guard.responded(client, response.errorCode);
     peers.learn(response.nodeEndpoints);
-    const [partition, errorCode] = [partitionOf(response), errorOf(response)];
+    const partition = partitionOf(response);
+    const errorCode = errorOf(response);
     if (partition !== undefined) heard(partition.currentLeader.leaderEpoch, partition.currentLeader.leaderId);
     if (this.#lifetime.isStopped) return;
     if (partition === undefined || errorCode !== ErrorCode.NONE) {
@@ -172,7 +173,8 @@ export class Following {
     this.#options.served();
     if (log.history.voterStatus === "new") await this.#setVoterStatus("copying"); // F4
     if (this.#lifetime.isStopped) return;
-    const [snapshotId, theirs] = [partition.snapshotId as SnapshotId, decodeHistory(response.history)];
+    const snapshotId = partition.snapshotId as SnapshotId;
+    const theirs = decodeHistory(response.history);
     if (snapshotId.endOffset >= 0) return this.#takeSnapshot(snapshotId, theirs);
     if (theirs !== null && partition.divergingEpoch.endOffset < 0) log.history.complete(theirs);
     this.#verified = client;

@@ -55,7 +55,8 @@ export class Peers {
   }
 
   addressOf(id: number): ServerAddress | null {
-    const [known, reported = null] = [this.#knownAddress(id), this.#reportedAddresses.get(id)];
+    const known = this.#knownAddress(id);
+    const reported = this.#reportedAddresses.get(id) ?? null;
     const address = this.#mayHaveMoved(id) ? (reported ?? known) : (known ?? reported);
     return address && { host: address.host, port: address.port, nodeId: id };
   }
@@ -72,7 +73,8 @@ export class Peers {
 
   /** A new connection, which the caller owns. */
   dial(address: ServerAddress): Promise<Client> {
-    const [name, client] = [formatHostAndPort(address.host, address.port), this.#connect(address)];
+    const name = formatHostAndPort(address.host, address.port);
+    const client = this.#connect(address);
     client.then(
       () => this.#failures.delete(name),
       ({ message }: Error) => this.#failures.set(name, message),

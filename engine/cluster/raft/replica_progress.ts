@@ -89,7 +89,8 @@ export class ReplicaProgress {
 
   /** Records a replica's fetch at `endOffset`. */
   fetched(key: ReplicaKey, endOffset: Offset, leaderEndOffset: Offset): void {
-    const [nowMs, wallMs] = [this.#clock.monotonicMs(), this.#clock.wallMs()];
+    const nowMs = this.#clock.monotonicMs();
+    const wallMs = this.#clock.wallMs();
     const before = this.#find(key);
     let lastCaughtUpMs = before?.lastCaughtUpMs ?? NO_TIMESTAMP;
     if (endOffset >= leaderEndOffset) lastCaughtUpMs = wallMs;

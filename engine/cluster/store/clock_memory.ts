@@ -43,7 +43,8 @@ export class ClockMemory {
 
   /** Null: the note is recent, or cannot be written. */
   #news(): HoldState | null {
-    const [state, noted] = [this.#expiry.holdState(), this.#noted];
+    const state = this.#expiry.holdState();
+    const noted = this.#noted;
     if (state === null || this.#place.disk.fault !== null) return null;
     const isRecent =
       noted?.untilMs === state.untilMs && Math.abs(state.believedMs - noted.believedMs) < NOTE_AGE_MS_MAX;
@@ -52,7 +53,8 @@ export class ClockMemory {
 
   async #write(state: HoldState, mayBlock: boolean): Promise<void> {
     const { dir, disk } = this.#place;
-    const [path, bytes] = [`${dir}/${CLOCK_NOTE_FILE}`, formatClockNote(state)];
+    const path = `${dir}/${CLOCK_NOTE_FILE}`;
+    const bytes = formatClockNote(state);
     try {
       if (mayBlock) disk.replaceFile(path, bytes);
       else await disk.replaceFileLater(path, bytes);

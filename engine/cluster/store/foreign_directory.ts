@@ -91,7 +91,8 @@ export class ForeignDirectory {
   }
 
   #readImage(): MetadataImage {
-    const [disk, { dir }] = [this.#disk, this];
+    const disk = this.#disk;
+    const { dir } = this;
     const { meta } = inspectDirectory(disk, dir, ANY_NODE);
     if (meta === null)
       throw new DataDirectoryError("FOREIGN", `${dir} holds no data directory: there is nothing to read`);

@@ -131,7 +131,8 @@ export class RemoteController {
     if (served === null) return own;
     const theirs = served.get(apiKey);
     if (theirs === undefined) return null;
-    const [first, last] = [Math.max(own.first, theirs.first), Math.min(own.last, theirs.last)];
+    const first = Math.max(own.first, theirs.first);
+    const last = Math.min(own.last, theirs.last);
     return first <= last ? { first, last } : null;
   }
 
@@ -313,7 +314,8 @@ export class RemoteController {
   }
 
   async #createAs(requester: Requester, wanted: InputOf<typeof createTopicsRequest>) {
-    const [api, version] = [findApi(createTopicsRequest.apiKey)!, ENVELOPED_CREATE_VERSION];
+    const api = findApi(createTopicsRequest.apiKey)!;
+    const version = ENVELOPED_CREATE_VERSION;
     const { clientId } = requester;
     const header = { requestApiKey: api.key, requestApiVersion: version, correlationId: 0, clientId };
     const bytes = Buffer.concat([
@@ -384,7 +386,8 @@ function refuse(errorCode: number, text: string): void {
 export function unsupportedFeature(features: ReadonlyMap<string, number>, known: readonly FeatureRange[]): string {
   for (const [name, level] of features) {
     const range = known.find((each) => each.name === name);
-    const [min, max] = [range?.minSupportedVersion ?? 0, range?.maxSupportedVersion ?? 0];
+    const min = range?.minSupportedVersion ?? 0;
+    const max = range?.maxSupportedVersion ?? 0;
     if (level < min || level > max) return `${name} ${level}, where this release knows ${min} to ${max}`;
   }
   return "features that this release does not know";

@@ -114,7 +114,8 @@ export class ReplicaMoves {
     const { clock, directories, logger, moved, random } = this.#options;
     const { dir, partition } = wanted;
     const { index, log, topic } = partition;
-    const [from, to] = [directories.memberAt(directoryOf(partition)), directories.memberAt(dir)];
+    const from = directories.memberAt(directoryOf(partition));
+    const to = directories.memberAt(dir);
     if (from === null || to === null || from === to || partition.isRetired) return;
     const fields = { topic, partition: index, from: from.directory.dir, to: dir };
     wanted.move = new PartitionMove({

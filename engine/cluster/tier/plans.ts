@@ -56,7 +56,8 @@ function isExpired(segment: Extent, { isHeld, nowMs, retentionMs }: Retention): 
 }
 
 export function remoteBytes(list: SegmentList, log: TieredLog): number {
-  let [from, bytes] = [log.logStartOffset, 0];
+  let from = log.logStartOffset;
+  let bytes = 0;
   for (const { end, segment } of list.from(from, log)) {
     bytes += bytesWithin(segment, from, end);
     from = end;

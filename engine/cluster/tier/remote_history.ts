@@ -136,7 +136,8 @@ export class RemoteHistory {
 
   async #runSurvey(): Promise<void> {
     const { clock, intervalMs } = this.#context;
-    const [{ isLed, leaderEpoch }, last] = [this.#partition, this.survey];
+    const { isLed, leaderEpoch } = this.#partition;
+    const last = this.survey;
     if (!isLed || !this.isTiered) return;
     const isOfOwner = this.#owner().isOwner;
     if (last?.isOfOwner === isOfOwner) {
@@ -164,7 +165,9 @@ export class RemoteHistory {
 
   /** Raises `log.tiering.copiedUpTo` as far as the store really has the catalog's copies. */
   async verifyCopies(list: SegmentList): Promise<void> {
-    const [context, verdicts, { id, log }] = [this.#context, this.#verdicts, this];
+    const context = this.#context;
+    const verdicts = this.#verdicts;
+    const { id, log } = this;
     const isVerified = (segment: RemoteSegment): boolean => verdicts.get(segment) === true;
     // For a missing copy, a follower retries in its next pass, and a leader uploads the records again.
     const lacking = new Set(this.survey?.absent);

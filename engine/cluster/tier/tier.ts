@@ -286,7 +286,8 @@ export class Tier {
 
   #tick(): void {
     const { clock, host, intervalMs, settings } = this.#context;
-    const [nowMs, { isCopy, isOwner }] = [clock.monotonicMs(), this.#ownership];
+    const nowMs = clock.monotonicMs();
+    const { isCopy, isOwner } = this.#ownership;
     const isInUse = this.#topics().length > 0 || host.image.topic(REMOTE_METADATA_TOPIC) !== undefined;
     if (isInUse) this.#jobs.own.tick(Math.min(OWNER_POLL_MS_MAX, intervalMs), OWNER_POLL_MS_MAX);
     if (isInUse ? isOwner : !isCopy) this.#jobs.probe.tick(Infinity);
@@ -302,7 +303,10 @@ export class Tier {
 
   async #visitReplicas(nowMs: number): Promise<void> {
     const { host, intervalMs } = this.#context;
-    const [{ image }, { isOwner }, walked, busy] = [host, this.#ownership, this.#walked, this.#busy];
+    const { image } = host;
+    const { isOwner } = this.#ownership;
+    const walked = this.#walked;
+    const busy = this.#busy;
     const isSame = walked?.image === image && walked.isOwner === isOwner;
     const walksAll = !isSame || nowMs + TICK_MS_MAX > walked.atMs + intervalMs / WALKS_PER_INTERVAL;
     if (walksAll) this.#walked = { atMs: nowMs, image, isOwner };
@@ -324,7 +328,8 @@ export class Tier {
   }
 
   #visit(jobs: ReplicaJobs): void {
-    const [{ clock, host, intervalMs }, { isOwner }] = [this.#context, this.#ownership];
+    const { clock, host, intervalMs } = this.#context;
+    const { isOwner } = this.#ownership;
     const { clean, copy, replica, retain } = jobs;
     const { log, obstacle, partition } = replica;
     if (host.partitions.find(partition.topic, partition.index) !== partition) return;

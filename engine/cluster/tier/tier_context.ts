@@ -96,7 +96,8 @@ export class TierContext {
 
   /** An operator who sets log.initial.task.delay.ms wants time to raise the retention of restored topics. */
   get delaysRetention(): boolean {
-    const [{ config }, name] = [this.host, "log.initial.task.delay.ms" as const];
+    const { config } = this.host;
+    const name = "log.initial.task.delay.ms" as const;
     return config.isSet(name) && this.clock.monotonicMs() - this.#startedAtMs < config.number(name);
   }
 

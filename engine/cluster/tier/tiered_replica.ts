@@ -157,7 +157,8 @@ export class TieredReplica {
 
   /** Throws PendingRead before it has changed anything. */
   #startByRetention(): Offset {
-    const [list, retention] = [this.#catalog.listOf(this.id), this.#retention];
+    const list = this.#catalog.listOf(this.id);
+    const retention = this.#retention;
     const startBy = (rules: Retention): Offset => startAfterRetention(list, this.view, localPartOf(this.log), rules);
     const { expiry } = this.#context.host.environment;
     const { retentionBytes, retentionMs } = retention;
@@ -173,7 +174,8 @@ export class TieredReplica {
 
   /** After `history.readCatalog`. Copies for at most one task interval, so that others have their turn. */
   async copy(): Promise<void> {
-    const [{ clock, intervalMs }, { history }] = [this.#context, this];
+    const { clock, intervalMs } = this.#context;
+    const { history } = this;
     if (!history.isTiered) return void (this.#checkAskedAtMs = null);
     this.#mayHaveCopies = true;
     const isIdle = !this.needsStore;
@@ -206,7 +208,9 @@ export class TieredReplica {
   }
 
   async clean(): Promise<void> {
-    const [context, catalog, { history }] = [this.#context, this.#catalog, this];
+    const context = this.#context;
+    const catalog = this.#catalog;
+    const { history } = this;
     if (!this.log.config.remoteStorageEnable) await this.#deleteAll();
     const { listed, unlisted } = this.#obsolete();
     if (listed.length + unlisted.length + this.#abandoned.size === 0) return;
@@ -326,7 +330,8 @@ export class TieredReplica {
 
   /** remote.log.delete.on.disable */
   async #deleteAll(): Promise<void> {
-    const [{ notes }, { isLed, leaderEpoch }] = [this.#context, this.partition];
+    const { notes } = this.#context;
+    const { isLed, leaderEpoch } = this.partition;
     this.history.forgetSurvey();
     if (!isLed || !this.#mayHaveCopies) return;
     const copies = await listCopies(notes, this.id);

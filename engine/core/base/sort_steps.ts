@@ -29,7 +29,8 @@ export function* mergeSteps<Item>(
   compare: Compare<Item>,
 ): Generator<void, Item[], undefined> {
   const merged: Item[] = [];
-  let [inLeft, inRight] = [0, 0];
+  let inLeft = 0;
+  let inRight = 0;
   while (inLeft < left.length && inRight < right.length) {
     merged.push(compare(left[inLeft]!, right[inRight]!) <= 0 ? left[inLeft++]! : right[inRight++]!);
     if (merged.length % ITEMS_PER_STEP === 0) yield;

@@ -76,7 +76,8 @@ function* directoryOf(config: ConfigToValidate): Iterable<Contradiction> {
 
 /** Validates the node ID and the quorum settings, for a single node or a cluster member. */
 function* nodeOf(config: ConfigToValidate): Iterable<Contradiction> {
-  const [nodeId, brokerId] = [config.effectiveText("node.id"), config.effectiveText("broker.id")];
+  const nodeId = config.effectiveText("node.id");
+  const brokerId = config.effectiveText("broker.id");
   if (brokerId !== null && config.nodeId !== Number(brokerId)) {
     const text = `node.id=${nodeId} and broker.id=${brokerId} differ; set node.id alone`;
     yield harmful(["node.id", "broker.id"], text);
@@ -110,7 +111,8 @@ function* timesOf(config: ConfigToValidate): Iterable<Contradiction> {
   if (effective.segmentJitterMs < 0) {
     yield harmful(JITTER, "log.roll.jitter.ms must be greater than or equal to 0");
   }
-  const [least, most] = [effective.minCompactionLagMs, effective.maxCompactionLagMs];
+  const least = effective.minCompactionLagMs;
+  const most = effective.maxCompactionLagMs;
   if (least > most) {
     const advice = "lower the one or raise the other";
     yield harmful(LAGS, `${LAGS[0]}=${least} must be at most ${LAGS[1]}=${most}: ${advice}`);
@@ -123,7 +125,8 @@ function* timesOf(config: ConfigToValidate): Iterable<Contradiction> {
 
 function* cleanerOf(config: ConfigToValidate): Iterable<Contradiction> {
   const names = ["log.cleaner.dedupe.buffer.size", "log.cleaner.threads"] as const;
-  const [bytes, threads] = [config.number(names[0]), config.number(names[1])];
+  const bytes = config.number(names[0]);
+  const threads = config.number(names[1]);
   const least = DEDUPE_BYTES_PER_THREAD_MIN;
   if (threads === 0 || bytes / threads > least) return;
   yield harmful(names, `${names[0]}=${bytes}: must be more than ${least} for each of ${threads} threads`);
@@ -173,13 +176,15 @@ function* addressesOf(config: ConfigToValidate): Iterable<Contradiction> {
 function* groupTimesOf(config: ConfigToValidate): Iterable<Contradiction> {
   for (const kind of GROUP_KINDS) {
     const names = [`group.${kind}.heartbeat.interval.ms`, `group.${kind}.session.timeout.ms`] as const;
-    const [heartbeat, session] = [config.number(names[0]), config.number(names[1])];
+    const heartbeat = config.number(names[0]);
+    const session = config.number(names[1]);
     if (heartbeat < session) continue;
     const text = "members would be removed before their next heartbeat is due: set a shorter interval";
     yield harmful(names, `${names[0]}=${heartbeat} must be less than ${names[1]}=${session}: ${text}`);
   }
   const names = ["group.min.session.timeout.ms", "group.max.session.timeout.ms"] as const;
-  const [least, most] = [config.number(names[0]), config.number(names[1])];
+  const least = config.number(names[0]);
+  const most = config.number(names[1]);
   if (least > most) {
     const text = "no member could join a classic group: lower the one or raise the other";
     yield harmful(names, `${names[0]}=${least} must be at most ${names[1]}=${most}: ${text}`);
@@ -204,7 +209,8 @@ function* groupBoundsOf(config: ConfigToValidate): Iterable<Contradiction> {
     }
   }
   const names = ["group.share.max.share.sessions", "group.share.max.size"] as const;
-  const [sessions, size] = [config.number(names[0]), config.number(names[1])];
+  const sessions = config.number(names[0]);
+  const size = config.number(names[1]);
   if (sessions >= size) return;
   yield outside(names, `${names[0]}=${sessions} must be at least ${names[1]}=${size}: set both`);
 }

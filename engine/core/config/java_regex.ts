@@ -155,7 +155,8 @@ class Translation {
           [0x61, 0x41],
         ] as const)
       : []) {
-      const [low, high] = [Math.max(from, first), Math.min(to, first + 25)];
+      const low = Math.max(from, first);
+      const high = Math.min(to, first + 25);
       if (low <= high) ranges.push([low - first + other, high - first + other]);
     }
     return ranges.map(([low, high]) => `\\u{${hexOf(low)}}-\\u{${hexOf(high)}}`).join("");

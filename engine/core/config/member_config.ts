@@ -103,7 +103,8 @@ function valueOf(config: Pick<ConfigTexts, "effectiveText">, name: string): Conf
 export function quorumPlace(config: Pick<ConfigTexts, "effectiveText">): QuorumEndpoints {
   const voters = new Map<number, HostAndPort>();
   for (const text of listOf(config.effectiveText("controller.quorum.voters"))) {
-    const [id, address] = [text.slice(0, text.indexOf("@")), parseAddress(text.slice(text.indexOf("@") + 1))];
+    const id = text.slice(0, text.indexOf("@"));
+    const address = parseAddress(text.slice(text.indexOf("@") + 1));
     if (address !== null) voters.set(Number(id), address);
   }
   const bootstrap = listOf(config.effectiveText("controller.quorum.bootstrap.servers")).map(parseAddress);
@@ -149,7 +150,8 @@ export function* memberProblems(config: ConfigTexts): Generator<MemberProblem> {
 
 /** Validates the controller addresses, and that the voter list agrees with this node's role. */
 function* quorumProblems(config: ConfigTexts, role: ClusterRole): Generator<MemberProblem> {
-  const [voters, bootstrap] = ["controller.quorum.voters", "controller.quorum.bootstrap.servers"] as const;
+  const voters = "controller.quorum.voters";
+  const bootstrap = "controller.quorum.bootstrap.servers";
   const voterTexts = listOf(config.effectiveText(voters));
   const serverTexts = listOf(config.effectiveText(bootstrap));
   const ids = new Set<number>();

@@ -83,7 +83,8 @@ function apply(rules: readonly (Rule | null)[], name: string): string | null {
 
 /** Kafka replaces every match, and an unanchored pattern may match more than once. */
 function replaceAll({ anywhere, parts }: Rule, name: string): string {
-  let [result, end] = ["", 0];
+  let result = "";
+  let end = 0;
   for (const match of name.matchAll(anywhere)) {
     const textOf = (part: Part) =>
       typeof part === "string" ? part : typeof part === "number" ? match[part] : match.groups![part.name];

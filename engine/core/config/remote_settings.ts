@@ -116,7 +116,8 @@ export function readRemoteSettings(all: ReadonlyMap<string, string>, findings: F
     const text = file.text(name);
     if (text !== null && !allowed.test(text)) findings.problems.push(`${name}=${text}: ${reason}`);
   }
-  const [bucket, root] = [readBucket(file), file.text(FOLDER_ROOT)];
+  const bucket = readBucket(file);
+  const root = file.text(FOLDER_ROOT);
   if (bucket !== null && root !== null) findings.problems.push(`set ${BUCKET_NAME} or ${FOLDER_ROOT}, not both`);
   const cacheBytes = file.number("rsm.config.fetch.chunk.cache.size", -1) ?? -1;
   const rest = {
@@ -163,7 +164,8 @@ function readCredentialSource(
   file: Properties,
   hasKey: boolean,
 ): Pick<Bucket, "credentialsFile" | "credentialsProvider"> {
-  const [credentialsFile, className] = [file.text(CREDENTIALS_FILE), file.text(PROVIDER_CLASS)];
+  const credentialsFile = file.text(CREDENTIALS_FILE);
+  const className = file.text(PROVIDER_CLASS);
   const provider = className === null ? null : PROVIDERS.get(className.split(".").at(-1)!);
   if (provider === undefined) {
     const known = [...PROVIDERS.keys()].join(", ");

@@ -65,7 +65,8 @@ export function copyLagRefusal(config: LogConfig, unit: "bytes" | "ms", prefix: 
 
 function localRefusal(unit: string, local: number, whole: number, isReadOnly: boolean): string | null {
   if (local === -2 || local === whole) return null;
-  const [own, limit] = [`local.retention.${unit}=${local}`, `retention.${unit}=${whole}`];
+  const own = `local.retention.${unit}=${local}`;
+  const limit = `retention.${unit}=${whole}`;
   if (isReadOnly) return `With remote.log.copy.disable=true, ${own} must be -2 or equal to ${limit}.`;
   return whole >= 0 && (local === -1 || local > whole) ? `${own} must not be more than ${limit}.` : null;
 }

@@ -21,7 +21,8 @@ export function isCidr(host: string): boolean {
 /** `host` contains a slash. Address bits beyond the prefix length are ignored. */
 export function parseRange(host: string): ParsedRange {
   const slash = host.indexOf("/");
-  const [address, length] = [host.slice(0, slash), host.slice(slash + 1)];
+  const address = host.slice(0, slash);
+  const length = host.slice(slash + 1);
   return host.includes(":") ? parseV6Range(address, length) : parseV4Range(address, length);
 }
 
@@ -52,7 +53,8 @@ function parseV4Range(address: string, length: string): ParsedRange {
 }
 
 function parseV6Range(address: string, length: string): ParsedRange {
-  const [whole, count] = [unparsable(`${address}/${length}`), Number(length)];
+  const whole = unparsable(`${address}/${length}`);
+  const count = Number(length);
   const isInt = /^[+-]?\d+$/.test(length) && count >= -INT_LIMIT && count < INT_LIMIT;
   if (!isInt) return { problem: `${whole} - invalid prefix length` };
   if (count < 0 || count > V6_BITS) return { problem: `${whole} - prefix length must be between 0 and ${V6_BITS}` };

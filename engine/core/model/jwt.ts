@@ -38,7 +38,8 @@ const PART = /^[\w+/-]*={0,2}$/;
 export function parseJwt(token: string): Jwt | null {
   const parts = token.split(".");
   if (parts.length !== 3 || !parts.every((part) => PART.test(part))) return null;
-  const [header, claims] = [objectOf(parts[0]!), objectOf(parts[1]!)];
+  const header = objectOf(parts[0]!);
+  const claims = objectOf(parts[1]!);
   if (header === null || claims === null || "crit" in header) return null;
   const { alg: algorithm, kid: keyId = null } = header;
   if (typeof algorithm !== "string" || !(keyId === null || typeof keyId === "string")) return null;

@@ -84,7 +84,8 @@ export function parseZone(text: string, localMinutes: number): number | null {
     const hours = hoursOf(name, localMinutes);
     return hours === undefined ? null : hours * MINUTES_PER_HOUR;
   }
-  const [hours, minutes] = [Number(match[2]), Number(match[3] ?? 0)];
+  const hours = Number(match[2]);
+  const minutes = Number(match[3] ?? 0);
   if (hours >= HOURS_PER_DAY || minutes >= MINUTES_PER_HOUR) return null;
   return (match[1] === "-" ? -1 : 1) * (hours * MINUTES_PER_HOUR + minutes);
 }

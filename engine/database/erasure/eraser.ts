@@ -146,8 +146,11 @@ export class Eraser {
   }
 
   #visit(target: OwnedPartition): void {
-    const [{ store }, { index, partition }, progress] = [this.#context, target, this.#progressOf(target)];
-    const [{ clock, environment }, { log }] = [store, partition];
+    const { store } = this.#context;
+    const { index, partition } = target;
+    const progress = this.#progressOf(target);
+    const { clock, environment } = store;
+    const { log } = partition;
     log.compaction.keepsErasures = true;
     DeletedKeys.of(log, environment).lacksOnlyErased = !isCompacted(log.config) && !store.wasCompacted(log);
     const ledger = index?.state?.ledger;
@@ -170,7 +173,8 @@ export class Eraser {
   }
 
   #expire(target: OwnedPartition): Soon<void> {
-    const [{ indexInUse: index, partition }, progress] = [target, this.#progressOf(target)];
+    const { indexInUse: index, partition } = target;
+    const progress = this.#progressOf(target);
     const { lifetime } = this.#context;
     const state = index?.state ?? null;
     if (state === null || lifetime.isStopped || !partition.isLed || progress.expiring !== null) return;
@@ -195,7 +199,8 @@ export class Eraser {
     const target = await this.#replicaOf(topic, index);
     if (lifetime.isStopped) return "the node or the database is closing";
     if (target === null || end <= target.partition.log.logStartOffset) return null;
-    const [{ partition }, progress] = [target, this.#progressOf(target)];
+    const { partition } = target;
+    const progress = this.#progressOf(target);
     const isFull = (): boolean => partition.log.retention.gate.reason !== null;
     // It may lead next, so it waits for the leader's log start.
     if (!partition.isLed) return isFull() ? null : `${target.name} has another leader`;
@@ -239,9 +244,11 @@ export class Eraser {
     const { lifetime, store } = this.#context;
     const done = this.#queue.then(async () => {
       if (lifetime.isStopped) return { left: ["the node or the database is closing"], rewrittenBytes: 0 };
-      const [startMs, progress] = [store.clock.monotonicMs(), this.#progressOf(target)];
+      const startMs = store.clock.monotonicMs();
+      const progress = this.#progressOf(target);
       const outcome = await purge(this.#context, target);
-      const [endMs, { left, rewrittenBytes }] = [store.clock.monotonicMs(), outcome];
+      const endMs = store.clock.monotonicMs();
+      const { left, rewrittenBytes } = outcome;
       const pauseMs = Math.max(left.length > 0 ? PURGE_DELAY_MS : 0, PAUSE_PER_PURGE_TIME * (endMs - startMs));
       progress.pausedUntilMs = endMs + Math.min(pauseMs, PAUSE_MS_MAX);
       if (left.length === 0) progress.pendingSinceMs = null;
@@ -256,7 +263,8 @@ export class Eraser {
   }
 
   #report(target: OwnedPartition, work: Work, reason: string | null): void {
-    const [{ problems }, { index: partition, isGone, topic }] = [this.#progressOf(target), target.partition];
+    const { problems } = this.#progressOf(target);
+    const { index: partition, isGone, topic } = target.partition;
     if (reason === null || isGone) return void problems.delete(work);
     if (problems.get(work) === reason) return;
     problems.set(work, reason);

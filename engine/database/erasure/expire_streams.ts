@@ -64,7 +64,8 @@ export type ExpiryTime = "believed" | "shown";
 /** The time by which some stream may have expired. */
 export function dueTimeOf({ store }: ExpiryContext, { ledger }: IndexState): ExpiryTime | null {
   const { expiry } = store.environment;
-  const [believedMs, heldMs] = [expiry.earliestMs(), expiry.heldBackMs()];
+  const believedMs = expiry.earliestMs();
+  const heldMs = expiry.heldBackMs();
   if (ledger.earliestExpiryMs.believed <= believedMs) return "believed";
   return heldMs > 0 && ledger.earliestExpiryMs.shown <= believedMs + heldMs ? "shown" : null;
 }
@@ -72,8 +73,10 @@ export function dueTimeOf({ store }: ExpiryContext, { ledger }: IndexState): Exp
 /** Rejects with KafkaError and CorruptIndex. */
 export async function expireStreams(home: Home, time: ExpiryTime): Promise<void> {
   const { context, state, target } = home;
-  const [{ lifetime, store }, { earliestExpiryMs: earliest }] = [context, state.ledger];
-  const [fromMs, believedMs] = [earliest[time], store.environment.expiry.earliestMs()];
+  const { lifetime, store } = context;
+  const { earliestExpiryMs: earliest } = state.ledger;
+  const fromMs = earliest[time];
+  const believedMs = store.environment.expiry.earliestMs();
   const nowMs = believedMs + (time === "shown" ? store.environment.expiry.heldBackMs() : 0);
   const counts = ({ expiry: { after, at, setAt } }: Stream): boolean =>
     time === "believed" || (after === undefined ? setAt : at - after) > believedMs;
@@ -107,8 +110,10 @@ export async function expireStreams(home: Home, time: ExpiryTime): Promise<void>
 
 /** Appends the expiries below `end` again, if their streams keep records. Rejects with KafkaError and CorruptIndex. */
 export async function carryExpiries(home: Home, end: number): Promise<void> {
-  const [{ context, state, target }, { log }] = [home, home.target.partition];
-  let [isSilent, hasCarried] = [false, false];
+  const { context, state, target } = home;
+  const { log } = home.target.partition;
+  let isSilent = false;
+  let hasCarried = false;
   for await (const entries of storedPages(state, dueEntriesFrom(0), context.store.clock)) {
     const passed = entries.filter(([, { offset }]) => offset >= log.logStartOffset && offset < end);
     const streams = await streamsOf(home, passed);
@@ -207,7 +212,8 @@ function dueStep(home: Home, stream: Stream, nowMs: number): Step {
 /** After the other partitions. */
 function lastStep(home: Home, stream: Stream): Step {
   const { expiry, key, offset, own } = stream;
-  const [{ id }, before] = [expiry, expiry.ends?.[home.target.partition.index] ?? offset];
+  const { id } = expiry;
+  const before = expiry.ends?.[home.target.partition.index] ?? offset;
   return () => {
     if (!isInForce(home, stream)) return [];
     const isLast = isUnchanged(home, stream) && (own[0]?.offset ?? -1) < before;
@@ -233,9 +239,11 @@ function recordOf({ expiry, key }: Stream, changes: Partial<Expiry>): RecordInpu
 function renewed({ context }: Home, stream: Stream, isBeingWritten: boolean): Pick<Stream["expiry"], "at" | "ends"> {
   const { expiry, offset, others, own } = stream;
   const ends = { ...expiry.ends, ...Object.fromEntries(others.entries().map(([index, part]) => [index, endOf(part)])) };
-  const [{ after, at }, seen] = [expiry, others.size > 0 ? { ends } : {}];
+  const { after, at } = expiry;
+  const seen = others.size > 0 ? { ends } : {};
   if (after === undefined) return { at, ...seen };
-  const [sinceMs, clockMs] = [at - renewalMsOf(after), context.store.environment.expiry.scheduleMs()];
+  const sinceMs = at - renewalMsOf(after);
+  const clockMs = context.store.environment.expiry.scheduleMs();
   const endAfter = (write: KeyVersion | null, from: number, ms: number, next: KeyVersion | null): number => {
     if (write === null || write.offset < from) return at;
     // The writer chooses the timestamp. All that is certain is that it wrote before now, and before a later expiry.

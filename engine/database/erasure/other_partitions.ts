@@ -47,7 +47,8 @@ export class OtherPartition {
   partsOf(keys: readonly SearchKey[]): Promise<StreamPart[]> {
     return this.#inTime(async (local) => {
       if (local !== null) {
-        const [index, { electableReplicas, leaderEpoch }] = [await local.whenIndex(), local.partition];
+        const index = await local.whenIndex();
+        const { electableReplicas, leaderEpoch } = local.partition;
         const parts = await Array.fromAsync(keys, (key) => partOf(local, index, key));
         if (await this.#isConfirmed(electableReplicas, leaderEpoch)) return parts;
       }

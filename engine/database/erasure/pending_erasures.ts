@@ -36,7 +36,7 @@ export async function pendingErasures(leader: Client, query: ErasureQuery): Prom
   const { hasErasures, stableOffset } = await ask([]);
   if (!hasErasures) return null;
   const erasures = new Erasures();
-  for (let [from, indexed, stalls] = [query.from, -1, 0]; stalls < STALLED_LOOKUPS_MAX;) {
+  for (let from = query.from, indexed = -1, stalls = 0; stalls < STALLED_LOOKUPS_MAX;) {
     const kind = lookup.QueryKind.ERASURES;
     const { indexedTo, results } = await ask([{ kind, from, to: stableOffset, count: lookup.QUERY_COUNT_MAX }]);
     const { errorCode, errorMessage, isComplete, records } = results[0]!;

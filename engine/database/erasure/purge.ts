@@ -121,7 +121,8 @@ class Purge {
 
   /** Deleted records may still be in a segment, where the index does not know them. */
   async #dropDeleted(erasures: Erasures): Promise<void> {
-    const [log, { reclaimer, store }] = [this.#log, this.#context];
+    const log = this.#log;
+    const { reclaimer, store } = this.#context;
     const reclaim = () => this.#remote?.deleteLocal() ?? reclaimer.reclaimNow(this.#target.partition);
     await reclaim();
     this.#requireOpen();
@@ -134,9 +135,11 @@ class Purge {
   }
 
   async #purge(index: KeyIndex, state: IndexState): Promise<void> {
-    const [log, { store }] = [this.#log, this.#context];
+    const log = this.#log;
+    const { store } = this.#context;
     using remote = (await this.#remote?.beginPurge()) ?? null;
-    const [pending, indexedTo] = [new Erasures(state.ledger.pending.notes), state.endOffset];
+    const pending = new Erasures(state.ledger.pending.notes);
+    const indexedTo = state.endOffset;
     const end = remote === null ? indexedTo : Math.min(indexedTo, await remote.firstKept(pending));
     const erasures = end === indexedTo ? pending : new Erasures(pending.notes.filter(({ offset }) => offset < end));
     if (erasures.isEmpty && !pending.isEmpty) {
@@ -197,7 +200,8 @@ class Purge {
   }
 
   async #purgeLocal(index: KeyIndex, state: IndexState, erasures: Erasures, found: Map<number, number>): Promise<void> {
-    const [log, { store }] = [this.#log, this.#context];
+    const log = this.#log;
+    const { store } = this.#context;
     const segments = log.sealedSegments.filter(({ baseOffset }) => found.has(baseOffset));
     await untilStable(this.#context, this.#target, segments.at(-1)?.nextOffset ?? 0);
     await index.catchUp();

@@ -29,7 +29,8 @@ export async function partOf(
   index: KeyIndex,
   key: SearchKey,
 ): Promise<StreamPart> {
-  const [keys, { highWatermark }] = [keysOf(key), partition];
+  const keys = keysOf(key);
+  const { highWatermark } = partition;
   const isKnown = (): boolean => keys.every((each) => index.covers(each, highWatermark));
   if (!isKnown()) await index.catchUp();
   if (!isKnown()) throw new KafkaError(ErrorCode.REQUEST_TIMED_OUT, `an open transaction holds ${name} back`);
@@ -41,7 +42,8 @@ export async function partOf(
 
 /** Erases what the stream had below `end`. Later records have begun it anew, so a repetition does no harm. */
 export async function planErasure(target: OwnedPartition, index: KeyIndex, key: SearchKey, end: number): Promise<Step> {
-  const [id, part] = [target.erasureId, await partOf(target, index, key)];
+  const id = target.erasureId;
+  const part = await partOf(target, index, key);
   if (id === null) throw new KafkaError(ErrorCode.REQUEST_TIMED_OUT, `the metadata of ${target.name} is behind`);
   const query = { key, from: target.partition.log.logStartOffset, to: end, isReverse: true, count: 1 };
   const hasOld = query.from < end && (await index.history(query)).locations.length > 0;

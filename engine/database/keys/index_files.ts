@@ -98,7 +98,8 @@ export class IndexFiles {
     const stores = manifest.runs.map(({ name }) => this.#storeOf(name));
     try {
       const runs = await Array.fromAsync(manifest.runs, async ({ summary }, at) => {
-        const [{ file }, { position }] = [stores[at]!, summary.fences];
+        const { file } = stores[at]!;
+        const { position } = summary.fences;
         await this.warm(file, position, summary.sizeBytes - position);
         return this.reads.blocking(() => new Run(stores[at]!, summary));
       });
@@ -174,7 +175,8 @@ export class IndexFiles {
   }
 
   async #readManifest(): Promise<Manifest | null> {
-    const [{ log, topicId }, path] = [this.#partition, this.#manifestPath];
+    const { log, topicId } = this.#partition;
+    const path = this.#manifestPath;
     if (((await log.disk.statSoon(path))?.sizeBytes ?? Infinity) > MANIFEST_BYTES_MAX) return null;
     const bytes = this.reads.isServing ? await readNoteFile(log.disk, path) : log.disk.readAll(path);
     if (bytes === null || bytes.length <= CRC_BYTES) return null;

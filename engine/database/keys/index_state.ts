@@ -156,7 +156,8 @@ export class IndexState {
     let expected = Math.max(this.endOffset, logStartOffset);
     for (const { start } of batchesIn(bytes, 0, bytes.length)) {
       if (expected >= next) break;
-      const [base, after] = [batch.baseOffsetOf(bytes, start), batch.nextOffsetOf(bytes, start)];
+      const base = batch.baseOffsetOf(bytes, start);
+      const after = batch.nextOffsetOf(bytes, start);
       if (after <= expected) continue;
       if (base > expected || batch.recordsCountOf(bytes, start) !== after - base) return true;
       expected = after;

@@ -26,7 +26,8 @@ export class KeyCursor {
   readonly #hasLogAppendTime: boolean;
 
   constructor(bytes: Uint8Array, span: BatchSpan, codecs: Codecs) {
-    const [packed, { start }] = [packedRecordsOf(bytes, span), span];
+    const packed = packedRecordsOf(bytes, span);
+    const { start } = span;
     this.isCompressed = packed !== null && packed.codec !== Codec.none;
     this.region = packed === null ? NO_BYTES : codecs.decompressNow(packed.codec, packed.bytes, UNPACKED_BYTES_MAX);
     this.#baseOffset = batch.baseOffsetOf(bytes, start);

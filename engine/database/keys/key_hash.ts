@@ -1,5 +1,6 @@
 /** Bloom filters are stored, so their hash never changes. A collision costs one read. */
-const [SEED_LOW, SEED_HIGH] = [0x6d69_6c6c, 0x7261_6365];
+const SEED_LOW = 0x6d69_6c6c;
+const SEED_HIGH = 0x7261_6365;
 
 /** HalfSipHash-1-3. */
 export function hashKey(bytes: Uint8Array, start: number, end: number): number {

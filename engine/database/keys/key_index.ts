@@ -69,7 +69,8 @@ export class KeyIndex {
     const { machine, partition } = host;
     const isOwner = partition.onAppend !== undefined;
     const closed = new AbortController();
-    const [reader, files] = [host.newReader(closed.signal, "replica"), new IndexFiles(partition, machine, isOwner)];
+    const reader = host.newReader(closed.signal, "replica");
+    const files = new IndexFiles(partition, machine, isOwner);
     this.#host = host;
     this.#partition = partition;
     this.#reads = files.reads;
@@ -192,7 +193,8 @@ export class KeyIndex {
 
   /** The share of its bytes in files that the owner has deleted. */
   async deletedShare(): Promise<number> {
-    let [deleted, total] = [0, 0];
+    let deleted = 0;
+    let total = 0;
     for (const { store, summary } of this.#builder.state?.runs.runs ?? []) {
       const isDeleted = store.file !== null && (await this.#partition.log.disk.identityLater(store.file.path)) === null;
       if (isDeleted) deleted += summary.sizeBytes;

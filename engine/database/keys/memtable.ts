@@ -39,7 +39,7 @@ export class Memtable implements IndexPart {
     const rows = this.#rowsOf(key.binary);
     const countBelow = (offset: number) =>
       partitionPoint(rows.length, (at) => this.#fields[rows[at]! * FIELDS]! < offset);
-    for (let [low, high] = [countBelow(from), countBelow(to)]; low < high && found.length < count;) {
+    for (let low = countBelow(from), high = countBelow(to); low < high && found.length < count;) {
       found.push(this.#locationOf(rows[isReverse ? --high : low++]!));
     }
   }

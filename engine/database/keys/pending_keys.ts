@@ -68,7 +68,8 @@ export class PendingKeys {
 
   add(pieces: readonly Uint8Array[]): void {
     const bytes = pieces.length === 1 ? pieces[0]! : joined(pieces, totalBytes(pieces));
-    const [base, end] = [baseOffsetOf(bytes, 0), nextOffsetOf(bytes, 0)];
+    const base = baseOffsetOf(bytes, 0);
+    const end = nextOffsetOf(bytes, 0);
     const notify = (watcher: Watcher): void => watcher(base);
     this.#lastEnd = Math.max(this.#lastEnd, end);
     const ends = this.#endsFor(bytes);
@@ -135,7 +136,8 @@ export class PendingKeys {
       hit = Math.min(hit, base);
       wake();
     };
-    const [hash, { length }] = [key.hash >> 1, key.bytes];
+    const hash = key.hash >> 1;
+    const { length } = key.bytes;
     const byHash = key instanceof KeyPrefix ? this.#ofPrefixes.getOrInsert(length, new Map()) : this.#ofKeys;
     const watchers = byHash.getOrInsert(hash, new Set()).add(watcher);
     return {

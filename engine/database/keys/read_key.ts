@@ -37,7 +37,8 @@ export async function* readKey(target: OpenPartition, read: KeyRead): AsyncGener
     for (; upcoming.length > 0; chunkRecords = Math.min(CHUNK_RECORDS_MAX, 2 * chunkRecords)) {
       // An erasure may have come since the page.
       const erasedEnd = target.indexInUse?.state?.erasedEndOf(key.binary) ?? 0;
-      const [records, wish] = [[] as FetchedRecord[], { wantsText, upcoming }];
+      const records = [] as FetchedRecord[];
+      const wish = { wantsText, upcoming };
       try {
         for (let bytes = 0; upcoming.length > 0 && records.length < chunkRecords && bytes < CHUNK_BYTES;) {
           const location = upcoming.pop()![1];

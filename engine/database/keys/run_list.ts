@@ -182,7 +182,8 @@ export class RunList {
       );
       if (isInFile && input.file !== null) await files.warm(input.file, 0, summary.sizeBytes);
     }
-    const [steps, turn] = [mergeRuns(runs, logStartOffset, store, change), new Turn(clock)];
+    const steps = mergeRuns(runs, logStartOffset, store, change);
+    const turn = new Turn(clock);
     for (await turn.next(); !this.#lifetime.isStopped && !partition.isGone;) {
       const step = files.reads.blocking(() => steps.next());
       await store.written();

@@ -7,7 +7,8 @@ export class FollowStop {
   wake: () => void = ignore;
 
   attach<Item>(iterator: AsyncGenerator<Item, void, undefined>): AsyncGenerator<Item, void, undefined> {
-    const [end, fail] = [iterator.return.bind(iterator), iterator.throw.bind(iterator)];
+    const end = iterator.return.bind(iterator);
+    const fail = iterator.throw.bind(iterator);
     iterator.return = (value) => (this.#request(), end(value));
     iterator.throw = (error) => (this.#request(), fail(error));
     return iterator;

@@ -66,7 +66,8 @@ export class DatabaseServer implements Service {
       if (request.upkeep === Upkeep.PURGE) return await this.#purge(served.engine, target, request.offset);
       requireLed(target.partition);
       if (request.upkeep === Upkeep.ALLOW_ERASURE) {
-        const [{ machine, store }, { topic: name, topicId: id }] = [served.engine, target.partition];
+        const { machine, store } = served.engine;
+        const { topic: name, topicId: id } = target.partition;
         return { ...DONE, erasureId: await ensureErasureId(store, { id, name }, machine.random) };
       }
       const done = this.#begin(served.engine, target, request.upkeep).then(() => false);
@@ -84,7 +85,8 @@ export class DatabaseServer implements Service {
     const { engine } = await this.#served;
     const topic = engine.image.topicById(partition.topicId);
     if (topic === undefined) throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_ID, `${partition.topic} was deleted`);
-    const [target, end] = [await engine.openReplica(topic, partition), partition.lastStableOffset];
+    const target = await engine.openReplica(topic, partition);
+    const end = partition.lastStableOffset;
     const asked = Promise.resolve(target.withIndex((index) => index.erasures(0, Infinity, end)));
     const page = await this.#lifetime.within(INDEX_WAIT_MS, asked);
     if (page !== undefined) return new Erasures(page.notes);

@@ -113,7 +113,8 @@ export class Queries {
     const { count, isReverse, toKey } = query;
     const range = { from: from.binary, to: toKey && binaryOf(toKey), isReverse };
     const { entries, rest } = await target.withIndex((index) => index.keys(range, count, query.to));
-    const [records, upcoming] = [[] as FoundRecord[], entries.reverse()];
+    const records = [] as FoundRecord[];
+    const upcoming = entries.reverse();
     for (let entry = upcoming.pop(); entry !== undefined; entry = upcoming.pop()) {
       const key = bytesOf(entry[0]);
       if (query.withRecords) {
@@ -133,7 +134,8 @@ export class Queries {
   }
 
   #found(record: FetchedRecord, key: Uint8Array | null): FoundRecord {
-    const [{ offset, timestamp }, value] = [record, record.value as Uint8Array | null];
+    const { offset, timestamp } = record;
+    const value = record.value as Uint8Array | null;
     const headers = record.headers.length === 0 ? NO_HEADERS : (record.headers as RecordHeader[]).map(this.#header);
     this.byteCount += RECORD_OVERHEAD_BYTES + (key?.length ?? 0) + (value?.length ?? 0);
     return { offset, timestamp, key, value, headers };

@@ -72,7 +72,8 @@ export class SentBatches {
    * Throws KafkaError, which leaves the outcome open.
    */
   requireRemembered(expiredBeforeMs: number, isReplica: boolean): void {
-    const [{ name, partition }, { baseSequence, producerId }] = [this.target, this.#headers[0]!];
+    const { name, partition } = this.target;
+    const { baseSequence, producerId } = this.#headers[0]!;
     if (partition.log.producers.has(producerId)) return;
     const isExpired = batch.maxTimestampOf(this.batches.at(-1)!.bytes, 0) <= expiredBeforeMs;
     if (baseSequence === 0 && !isExpired && !(isReplica && partition.log.logStartOffset > 0)) return;
@@ -81,7 +82,8 @@ export class SentBatches {
 
   /** Other writes share a joint commit, so any refusal of these batches must be found first. Throws KafkaError. */
   requireAcceptable(): void {
-    const [{ name, partition }, header] = [this.target, this.#headers[0]!];
+    const { name, partition } = this.target;
+    const header = this.#headers[0]!;
     const { config, producers } = partition.log;
     const refusal = producers.checkClient(header, null);
     if (refusal?.kind === "refused") throw new KafkaError(refusal.errorCode, `${name}: ${refusal.message}`);

@@ -65,7 +65,8 @@ export class ServedPartitions {
    * or if this node stops leading. It leaves no waiter behind, so a client can ask again and again.
    */
   async until(target: OwnedPartition, isReady: () => boolean, deadlineMs: number, usesIndex = true): Promise<boolean> {
-    const [{ partition }, { clock }] = [target, target.machine];
+    const { partition } = target;
+    const { clock } = target.machine;
     for (const turn = new Turn(clock); !isReady();) {
       const leftMs = deadlineMs - clock.monotonicMs();
       if (leftMs <= 0 || !partition.isLed || this.lifetime.isStopped) return false;

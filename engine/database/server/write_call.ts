@@ -74,7 +74,9 @@ export class WriteCall {
   }
 
   async #admit(): Promise<void> {
-    const [{ partitions, positions, transactionalId }, call, served] = [this.#request, this.#call, this.#served];
+    const { partitions, positions, transactionalId } = this.#request;
+    const call = this.#call;
+    const served = this.#served;
     const count = partitions.reduce((sum, each) => sum + 1 + each.batches.length + each.conditions.length, 0);
     if (count + positions.length > WRITE_ITEMS_MAX) {
       throw transactionalId === null ? needsTransaction() : invalid(`more than ${WRITE_ITEMS_MAX} conditions`);
@@ -115,10 +117,8 @@ export class WriteCall {
   #planSave({ expected, name, offset, partition, topicId }: Request["positions"][number]): PositionSave {
     const topic = this.#served.topicOf(this.#call, topicId, [READ_TOPIC]);
     if (topic.partitions[partition] === undefined) throw invalid(`${topic.name} has no partition ${partition}`);
-    const [stored, metadata] = [
-      new StoredOffsets(this.#served.engine, name, topic),
-      positionMetadata(topicId, topic.partitions[partition].leaderEpoch),
-    ];
+    const stored = new StoredOffsets(this.#served.engine, name, topic);
+    const metadata = positionMetadata(topicId, topic.partitions[partition].leaderEpoch);
     const verify = (): void => {
       const actual = positionOffset(stored.get(partition), topicId);
       if (expected !== ANY_OFFSET && expected !== (actual ?? NO_OFFSET_EXPECTED)) throw new ConflictError("", actual);
@@ -194,7 +194,8 @@ export class WriteCall {
 
   /** Waits for the appends that the conditions depend on. Resolves to the conflicts that no later append can undo. */
   async #decide(undecided: readonly Condition[], deadlineMs: number, indexDeadlineMs: number): Promise<Conflict[]> {
-    const [served, { clock }] = [this.#served, this.#call.services];
+    const served = this.#served;
+    const { clock } = this.#call.services;
     const ends = new Map(this.#parts.map(({ target }) => [target, target.partition.log.logEndOffset]));
     const conflicts: Conflict[] = [];
     let limitMs = Math.max(deadlineMs, indexDeadlineMs);

@@ -108,7 +108,8 @@ export class JournalCommits {
   #append({ batches, saves }: Write, shares: JournalPlan["shares"], addresses: RecordAddress[]): void {
     const producers = new Map<Partition, Producer>();
     for (const batch of batches) {
-      const [{ partition }, producer] = [batch.target, batch.sender ?? this.#producer];
+      const { partition } = batch.target;
+      const producer = batch.sender ?? this.#producer;
       assert(producer !== null, "a joint commit without a producer id");
       assert(shares.has(partition), "a batch would get no commit marker", partition.topic);
       const sequence = batch.sender?.sequence ?? this.#takeSequence(partition, batch.resultIndexes.length);

@@ -28,7 +28,8 @@ export function requireReadableBatch(
   { compressionType, maxMessageBytes }: LogConfig,
   codecs: Codecs,
 ): Promise<void> | null {
-  const [size, codec] = [totalBytes(pieces), attributesOf(pieces[0]!, 0) & CODEC_MASK];
+  const size = totalBytes(pieces);
+  const codec = attributesOf(pieces[0]!, 0) & CODEC_MASK;
   if (codec === Codec.none && compressionType !== "producer") requireReadable(size);
   if (size * (RATIO_MAX[codec] ?? 0) <= UNPACKED_BYTES_MAX || size > maxMessageBytes) return null;
   const compressed = joined(pieces, size).subarray(RECORDS_AT);

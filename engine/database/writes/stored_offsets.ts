@@ -79,7 +79,8 @@ export class StoredOffsets implements Ordered {
 
   async #stabilize(): Promise<void> {
     if (!this.#group.isLoaded) return this.#group.load();
-    const [owner, { partition }] = [this.#owner, this.#group];
+    const owner = this.#owner;
+    const { partition } = this.#group;
     await owner.writer.recover();
     if (partition.log.firstUnstableOffset !== null) await owner.open(partition).untilStable(partition.log.logEndOffset);
     // The coordinator applies a marker only after the log has made it stable.

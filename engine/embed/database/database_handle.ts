@@ -46,7 +46,8 @@ class DatabaseHandle {
       const { config, partitions, values } = options;
       requireOwnName(name);
       requireCount("partitions", partitions, 1);
-      const [codec, configs] = [codecOf(values), config === undefined ? null : configTexts(config ?? {})];
+      const codec = codecOf(values);
+      const configs = config === undefined ? null : configTexts(config ?? {});
       return new TopicHandle(await openPartitions(this.#session, name, partitions, configs), codec);
     };
     return this.#session.run(open, options, TOPIC_OPTIONS);

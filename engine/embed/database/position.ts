@@ -70,7 +70,8 @@ export class StoredPosition implements TopicPosition {
 
   /** The offset from which the log has lost records before the position. Null if it is not known to have lost any. */
   async divergenceIn(target: Target): Promise<number | null> {
-    const [saved, epoch] = [this.state.savedOffset(target.index), this.state.savedEpoch(target.index)];
+    const saved = this.state.savedOffset(target.index);
+    const epoch = this.state.savedEpoch(target.index);
     if (saved === undefined || epoch < 0) return null;
     const end = await target.endOfEpoch(epoch);
     return end !== null && end < saved ? end : null;
@@ -78,7 +79,8 @@ export class StoredPosition implements TopicPosition {
 
   /** Spares most saves their search for markers. */
   noteChunk(partition: number, records: readonly { readonly offset: number }[]): void {
-    const [from, to] = [records[0]!.offset, records.at(-1)!.offset + 1];
+    const from = records[0]!.offset;
+    const to = records.at(-1)!.offset + 1;
     if (to - from === records.length) this.#knownRecords.set(partition, { from, to });
   }
 

@@ -69,7 +69,8 @@ export class AppendGroups {
   };
 
   #send(members: readonly Member[]): void {
-    const [records, conditions] = [[] as PlacedRecord[], [] as Condition[]];
+    const records = [] as PlacedRecord[];
+    const conditions = [] as Condition[];
     for (const member of members) {
       for (const record of member.records) records.push(record);
       for (const condition of member.conditions) conditions.push(condition);

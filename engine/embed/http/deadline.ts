@@ -6,7 +6,8 @@ import type { Session } from "../database/session.ts";
 import { HttpRefusal } from "./reply.ts";
 
 const CAUSES = "an open transaction may hold the partition back (see `millrace transactions`), or brokers are down";
-const [always, never] = [(): boolean => true, (): boolean => false];
+const always = (): boolean => true;
+const never = (): boolean => false;
 const SWEEPS = 16;
 
 /** Responds with 503 before a server would close the silent connection. A timer for each would slow appends down. */

@@ -122,7 +122,8 @@ export class Handler {
       }
       return this.#bodies.use(request, (body) => deadlines.run(() => gatekeeper.issueToken!(request, body)));
     }
-    const [name, action] = [nameOf(path.slice(base.length), query), ACTIONS.get(method)];
+    const name = nameOf(path.slice(base.length), query);
+    const action = ACTIONS.get(method);
     if (action === undefined) throw new HttpRefusal(405, `use one of ${METHODS}`, { allow: METHODS });
     if (name.key === null && action !== "read") {
       throw new HttpRefusal(405, `a partition can only be read: write to ${base}TOPIC/KEY`, { allow: "GET, HEAD" });
@@ -133,7 +134,8 @@ export class Handler {
       if (method === "HEAD") return deadlines.run(() => describe(streams, name));
       if (method === "DELETE") return deadlines.run((deadline) => remove(streams, name, deadline));
       if (method === "GET") {
-        const [readers, longPollMs] = [this.#readers, this.#settings.longPollTimeout];
+        const readers = this.#readers;
+        const longPollMs = this.#settings.longPollTimeout;
         return deadlines.run((deadline) =>
           read(streams, name, { request, query, readers, longPollMs, deadlines, deadline, isValid }),
         );

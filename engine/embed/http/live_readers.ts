@@ -61,7 +61,8 @@ export class LiveReaders {
   events(streams: Streams, first: Page, cursor: number, isValid: () => boolean): ReadableStream<Uint8Array> {
     const pages = this.#pagesOf(streams);
     let controller: ReadableStreamDefaultController<Uint8Array>;
-    let [last, isEnded] = [first, false];
+    let last = first;
+    let isEnded = false;
     let stopWaiting: Cancel | null = null;
     let onSent: Cancel = ignore;
     const release = (): void => {

@@ -11,9 +11,17 @@ const MESSAGES_MAX = 1 << 20;
 const KEYS_BYTES_MAX = 64 << 20;
 /** Fits the default of max.message.bytes with any key. */
 const PIECE_BYTES_MAX = 1_040_000;
-const [LINE_FEED, UTF8_TAIL_MASK, UTF8_TAIL] = [0x0a, 0xc0, 0x80];
-const [QUOTE, COMMA, BACKSLASH, SPACE] = [0x22, 0x2c, 0x5c, 0x20];
-const [OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT, CLOSE_OBJECT] = [0x5b, 0x5d, 0x7b, 0x7d];
+const LINE_FEED = 0x0a;
+const UTF8_TAIL_MASK = 0xc0;
+const UTF8_TAIL = 0x80;
+const QUOTE = 0x22;
+const COMMA = 0x2c;
+const BACKSLASH = 0x5c;
+const SPACE = 0x20;
+const OPEN_ARRAY = 0x5b;
+const CLOSE_ARRAY = 0x5d;
+const OPEN_OBJECT = 0x7b;
+const CLOSE_OBJECT = 0x7d;
 const lenientUtf8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /** The part of a content type that counts in comparisons. */
@@ -65,7 +73,8 @@ function elementsOf(array: Uint8Array, countMax: number): Uint8Array[] {
 }
 
 function trimmed(json: Uint8Array, from: number, to: number): Uint8Array {
-  let [start, end] = [from, to];
+  let start = from;
+  let end = to;
   while (start < end && json[start]! <= SPACE) start++;
   while (end > start && json[end - 1]! <= SPACE) end--;
   return json.subarray(start, end);

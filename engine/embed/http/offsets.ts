@@ -39,6 +39,7 @@ export function currentCursor({ clock }: Machine): number {
 
 /** Always after the client's, so that its next URL is new to every cache. */
 export function nextCursor(machine: Machine, given: string | null): number {
-  const [current, previous] = [currentCursor(machine), /^\d{1,15}$/.test(given ?? "") ? Number(given) : -1];
+  const current = currentCursor(machine);
+  const previous = /^\d{1,15}$/.test(given ?? "") ? Number(given) : -1;
   return previous < current ? current : previous + 1 + machine.random.below(CURSOR_JITTER_MAX);
 }

@@ -42,7 +42,8 @@ export class Page {
     if (from !== null && wanted < target.startOffset && !(await target.hasMissedNothing(wanted, key))) {
       throw new HttpRefusal(410, "retention has removed records after this offset: read the rest from offset=-1");
     }
-    const [start, to] = [Math.max(wanted, target.startOffset), stream.tail];
+    const start = Math.max(wanted, target.startOffset);
+    const to = stream.tail;
     const wantsText = stream.mediaType === JSON_TYPE;
     const range = {
       target,

@@ -38,7 +38,8 @@ export async function describe(streams: Streams, name: StreamName): Promise<Repl
 
 export async function read(streams: Streams, name: StreamName, call: Read): Promise<Reply> {
   const { deadline, isValid, query, readers, request } = call;
-  const [live, offsets] = [query?.get("live") ?? null, query?.getAll("offset") ?? []];
+  const live = query?.get("live") ?? null;
+  const offsets = query?.getAll("offset") ?? [];
   if (live !== null && live !== "sse" && live !== "long-poll")
     throw new HttpRefusal(400, "live: give sse or long-poll");
   // An EventSource reconnects with its first URL, and tells in this header how far it has come.

@@ -71,7 +71,8 @@ export function shortHeader(headers: Headers, name: string): string | null {
 }
 
 export function expiryOf(headers: Headers): Expiry | null {
-  const [ttl, at] = [headers.get("stream-ttl"), headers.get("stream-expires-at")];
+  const ttl = headers.get("stream-ttl");
+  const at = headers.get("stream-expires-at");
   if (ttl !== null && at !== null) throw new HttpRefusal(400, "give Stream-TTL or Stream-Expires-At, not both");
   if (ttl !== null) return { afterMs: 1_000 * countOf("Stream-TTL", ttl, 2 ** 32) };
   if (at === null) return null;
@@ -82,7 +83,8 @@ export function expiryOf(headers: Headers): Expiry | null {
 
 export function producerOf(headers: Headers): Producer | null {
   const id = shortHeader(headers, "producer-id");
-  const [epoch, seq] = [headers.get("producer-epoch"), headers.get("producer-seq")];
+  const epoch = headers.get("producer-epoch");
+  const seq = headers.get("producer-seq");
   if (id === null && epoch === null && seq === null) return null;
   if (!id || epoch === null || seq === null) {
     throw new HttpRefusal(400, "give Producer-Id, Producer-Epoch and Producer-Seq together");

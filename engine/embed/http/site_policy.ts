@@ -37,7 +37,8 @@ export class SitePolicy {
     if (!isForOwnHost({ headers: new Map([["host", host]]) }, this.#hosts)) {
       throw new HttpRefusal(403, `unknown host name: use the address, or allow it with ${this.#settingNames.hosts}`);
     }
-    const [site, origin] = [headers.get("sec-fetch-site"), headers.get("origin")];
+    const site = headers.get("sec-fetch-site");
+    const origin = headers.get("origin");
     const isOwn =
       site === null ? origin === null || URL.parse(origin)?.host === host : site === "same-origin" || site === "none";
     if (!isOwn && !this.#origins.has(origin ?? "")) {

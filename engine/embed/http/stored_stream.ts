@@ -106,7 +106,8 @@ export class StoredStream {
 
   /** Resolves to the tail. */
   async create({ closes, contentType, expiry, values }: NewStream, deadline: Deadline): Promise<number> {
-    const [{ topic }, key] = [this, this.key!];
+    const { topic } = this;
+    const key = this.key!;
     const unpinned = this.name.partition === undefined ? topic.stored : null;
     const conditions = [
       { ...this.#companions.condition(STATE, null), topic: unpinned },
@@ -215,7 +216,8 @@ export class StoredStream {
   }
 
   #messages(values: readonly Uint8Array[], headers: readonly RecordHeader[]): PlacedRecord[] {
-    const [{ target }, key] = [this, this.key!.bytes];
+    const { target } = this;
+    const key = this.key!.bytes;
     return values.map((value) => ({ target, input: headers.length === 0 ? { key, value } : { key, value, headers } }));
   }
 

@@ -76,7 +76,8 @@ export class Streams {
 
   /** Compaction would silently remove all but the last message of each stream. */
   async requireUncompacted({ target, topic }: StoredStream): Promise<void> {
-    const [{ backend }, nowMs] = [this.session, this.clock.monotonicMs()];
+    const { backend } = this.session;
+    const nowMs = this.clock.monotonicMs();
     if (nowMs - (this.#checkedAtMs.get(topic) ?? -Infinity) < POLICY_MS) return;
     backend.requireWritable();
     const ask = async (): Promise<boolean> => {

@@ -41,7 +41,9 @@ export async function create(streams: Streams, name: StreamName, { body, deadlin
     throw new HttpRefusal(501, "forks are not supported: read the source, and create a stream with its content");
   }
   const contentType = shortHeader(headers, "content-type") || "application/octet-stream";
-  const [mediaType, expiry, closes] = [mediaTypeOf(contentType), expiryOf(headers), isClosing(headers)];
+  const mediaType = mediaTypeOf(contentType);
+  const expiry = expiryOf(headers);
+  const closes = isClosing(headers);
   const values = messagesOf(body, mediaType, name.key!);
   return untilNoConflict(async () => {
     const stream = await streams.load(name, true);
@@ -71,7 +73,9 @@ export function remove(streams: Streams, name: StreamName, deadline: Deadline): 
 export function append(streams: Streams, name: StreamName, write: Write): Promise<Reply> {
   const { body, deadline } = write;
   const { headers } = write.request;
-  const [closes, producer, seq] = [isClosing(headers), producerOf(headers), shortHeader(headers, "stream-seq")];
+  const closes = isClosing(headers);
+  const producer = producerOf(headers);
+  const seq = shortHeader(headers, "stream-seq");
   const request = { body, deadline, contentType: headers.get("content-type"), closes, producer, seq };
   if (body.length === 0 && !closes) throw new HttpRefusal(400, "give a body to append, or Stream-Closed: true");
   if (body.length > 0 && !request.contentType) throw new HttpRefusal(400, "give the Content-Type of the stream");

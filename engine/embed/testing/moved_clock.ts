@@ -58,7 +58,7 @@ export class MovedClock extends LeapingClock {
 
   /** `isBusy` reports work that the clock does not schedule. */
   async untilIdle(isBusy: () => boolean): Promise<void> {
-    for (let [turn, quiet] = [0, 0]; turn < TURNS_MAX && quiet < QUIET_TURNS; turn++) {
+    for (let turn = 0, quiet = 0; turn < TURNS_MAX && quiet < QUIET_TURNS; turn++) {
       const before = this.#slices;
       await pause(1);
       quiet = before === this.#slices && !isBusy() ? quiet + 1 : 0;

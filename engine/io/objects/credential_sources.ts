@@ -97,7 +97,8 @@ function keysIn(env: Environment): Credentials {
 async function fromFile(path: string): Promise<IssuedCredentials> {
   const file = parseProperties((await readFile(path, "utf8")).trimStart());
   const value = (name: string): string | undefined => file.get(`rsm.config.storage.${name}`) ?? file.get(name);
-  const [accessKeyId, secretAccessKey] = [value("aws.access.key.id"), value("aws.secret.access.key")];
+  const accessKeyId = value("aws.access.key.id");
+  const secretAccessKey = value("aws.secret.access.key");
   if (!accessKeyId || !secretAccessKey) throw new Error("it needs aws.access.key.id and aws.secret.access.key");
   return { accessKeyId, secretAccessKey, sessionToken: value("aws.session.token") };
 }
@@ -107,7 +108,8 @@ function requestHandler({ ca }: SdkSettings): Record<string, unknown> {
 }
 
 async function fromWebIdentity(env: Environment, sdk: SdkSettings): Promise<IssuedCredentials> {
-  const [path, roleArn] = [variable(env, "AWS_WEB_IDENTITY_TOKEN_FILE"), variable(env, "AWS_ROLE_ARN")];
+  const path = variable(env, "AWS_WEB_IDENTITY_TOKEN_FILE");
+  const roleArn = variable(env, "AWS_ROLE_ARN");
   if (!path || !roleArn) throw new Error("set AWS_WEB_IDENTITY_TOKEN_FILE and AWS_ROLE_ARN");
   const { fromWebToken } = awsProvider("@aws-sdk/credential-provider-web-identity");
   return fromWebToken({

@@ -46,7 +46,8 @@ export class FolderStore implements ObjectStore {
   get(key: string, range?: ByteRange): Promise<Uint8Array> {
     const read = async (path: string): Promise<Uint8Array> => {
       if (range === undefined) return fs.readFile(path);
-      const [file, bytes] = [await fs.open(path), new Uint8Array(range.length)];
+      const file = await fs.open(path);
+      const bytes = new Uint8Array(range.length);
       const { bytesRead } = await file.read(bytes, 0, range.length, range.position).finally(() => file.close());
       if (bytesRead < range.length) throw new ObjectStoreError(`${path} is shorter than it should be`);
       return bytes;

@@ -45,7 +45,8 @@ export async function exchange(
 ): Promise<HttpResponse> {
   const { silenceMsMax } = link;
   const startMs = clock.monotonicMs();
-  let [movedBytes, isSending] = [0, true];
+  let movedBytes = 0;
+  let isSending = true;
   let cancel: Cancel = () => {};
   const moved = (bytes: number): void => {
     movedBytes += bytes;

@@ -230,7 +230,8 @@ function meansMissing({ key, method, query = {} }: S3Request, code: string): boo
 
 /** Reports only Code and Message from the body, because other elements may echo the key ID and session token. */
 function failureOf(request: S3Request, response: HttpResponse): Failure | null {
-  const [{ method, root }, { body, headers, status }] = [request, response];
+  const { method, root } = request;
+  const { body, headers, status } = response;
   const isOk = status >= 200 && status < 300;
   if (isOk && root === undefined && !isGatewayPage(request, response)) return null;
   const xml = new TextDecoder().decode(body);

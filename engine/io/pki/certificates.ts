@@ -2,7 +2,7 @@ import { X509Certificate, createPublicKey, webcrypto } from "node:crypto";
 import { isIP } from "node:net";
 import * as asn1js from "asn1js";
 import * as pki from "pkijs";
-import { inFull, parseIpAddress } from "../../core/base/ip_address.ts";
+import { parseIpAddress } from "../../core/base/ip_address.ts";
 import { derOf, pemOf } from "./pem.ts";
 
 /** A certificate and its private key, both as PEM. */
@@ -85,7 +85,9 @@ export async function makeIdentity(options: CertificateOptions): Promise<Identit
 export function hostsOf(certificate: string): string[] {
   const names = new X509Certificate(certificate).subjectAltName ?? "";
   const hosts = names.split(", ").map((name) => name.replace(/^(DNS|IP Address):/, ""));
-  return hosts.filter((host) => host !== "").map((host) => (isIP(host) === 6 ? inFull(host) : host));
+  return hosts
+    .filter((host) => host !== "")
+    .map((host) => (isIP(host) === 6 ? new URL(`http://[${host}]`).hostname.slice(1, -1) : host));
 }
 
 export function endOf(certificate: string): Date {

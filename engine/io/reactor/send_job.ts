@@ -6,7 +6,9 @@ import { PINNED_BYTES_MIN, Pins } from "../pins.ts";
 
 /** As `struct segment` in reactor.h. */
 const HEADER_BYTES = 16;
-const [SEGMENT_BYTES, SEGMENT_END, SEGMENT_PINNED] = [-1, -2, -3];
+const SEGMENT_BYTES = -1;
+const SEGMENT_END = -2;
+const SEGMENT_PINNED = -3;
 
 /** A job that outgrows its buffer moves to the next size, if one is available. */
 const SIZES = [512, 32 * 1024, 256 * 1024] as const;

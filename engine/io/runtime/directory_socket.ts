@@ -52,7 +52,8 @@ export class DirectoryNet implements Net {
 
   /** After `listen`. It replaces the socket of an earlier owner, so the caller must hold the directory's lock. */
   async bind(): Promise<void> {
-    const [path, leaving] = [this.#path, new LeavingCount(LEAVING_MAX)];
+    const path = this.#path;
+    const leaving = new LeavingCount(LEAVING_MAX);
     const { host: localAddress, port: localPort } = OWNER_ADDRESS;
     const addresses = { localAddress, localPort, remoteAddress: "127.0.0.1", remotePort: 0 };
     const listen = (at: string): Promise<() => void> =>

@@ -29,7 +29,7 @@ export async function askProvider(url: URL, { form, tls }: ProviderRequest): Pro
     ...(url.protocol === "https:" && { tls: tlsOptions(tls) }),
   };
   try {
-    for (let [at, redirects] = [url, 0]; ; redirects++) {
+    for (let at = url, redirects = 0; ; redirects++) {
       const response = await requestOnce(at, request);
       if (response.ok) return await boundedText(response, RESPONSE_BYTES_MAX);
       const location = response.headers.get("location");

@@ -184,7 +184,8 @@ export class TlsIdentity {
 
   /** Null also if the certificate in use has expired, because nothing is gained by keeping it. */
   #faultOf(next: OwnKey | null, trust: Trust): string | null {
-    const [{ own }, demands] = [this.#loaded, this.#peerDemands()];
+    const { own } = this.#loaded;
+    const demands = this.#peerDemands();
     if (own === null || next === null || demands === null) return null;
     if (expiryOf(own.chain[0]!).expiresAtMs < Date.now()) return null;
     return fitness().newFault(storesOf(own, trust), storesOf(next, trust), demands);
@@ -193,7 +194,8 @@ export class TlsIdentity {
   #reloadIfChanged(): void {
     this.#checkedAt = performance.now();
     const fingerprint = fingerprintOf(this.#settings, this.#checksPeers);
-    const [before, refused] = [this.#loaded, this.#refused];
+    const before = this.#loaded;
+    const refused = this.#refused;
     // A refused certificate can become fit as time passes.
     const hasRipened = refused !== null && this.#faultOf(refused.own, before.trust) === null;
     if (fingerprint === this.#fingerprint && !hasRipened) return;

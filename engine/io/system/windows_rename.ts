@@ -37,7 +37,8 @@ async function keepTrying(descriptors: DescriptorPool, from: string, to: string)
 function tryRename(descriptors: DescriptorPool, from: string, to: string, isLast: boolean): boolean {
   if (attempt(from, to, false)) return true;
   // Only after a refusal, because this visits every descriptor.
-  const [folder, target] = [`${withSlashes(from)}/`, withSlashes(to)];
+  const folder = `${withSlashes(from)}/`;
+  const target = withSlashes(to);
   descriptors.closeIdleAt((path) => withSlashes(path).startsWith(folder) || withSlashes(path) === target);
   return attempt(from, to, isLast);
 }

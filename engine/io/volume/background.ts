@@ -58,7 +58,8 @@ export class Background {
 
   get isPacing(): boolean {
     const { ackCount, isUrgent, volume } = this.#options;
-    const [nowMs, acks] = [this.#options.nowMs(), ackCount() + this.#notedAcks];
+    const nowMs = this.#options.nowMs();
+    const acks = ackCount() + this.#notedAcks;
     if (acks !== this.#seenAcks) [this.#seenAcks, this.#ackSeenMs] = [acks, nowMs];
     return nowMs - this.#ackSeenMs < QUIET_MS && isUrgent?.() !== true && !isFast(volume.estimate, nowMs);
   }

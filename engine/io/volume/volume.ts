@@ -41,7 +41,8 @@ export function transferOf(bytes: number): VolumeWork {
 
 /** An fsync of files that have grown by these amounts, with one commit of the file system. */
 export function commitOf(fileBytes: readonly number[]): VolumeWork {
-  let [bytes, requests] = [0, 0];
+  let bytes = 0;
+  let requests = 0;
   for (const grown of fileBytes) {
     bytes += grown === 0 ? 0 : grown + PAGE_BYTES;
     requests += Math.ceil(grown / REQUEST_BYTES_MAX);

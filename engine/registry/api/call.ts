@@ -94,7 +94,8 @@ export function versionNamed(text: string): number | "latest" {
 
 /** Applies `offset` and `limit`. A limit below 1 means none. */
 export function pageOf<Item>({ query }: ApiCall, items: readonly Item[]): Item[] {
-  const [offset, limit] = [Number(query.get("offset") ?? 0), Number(query.get("limit") ?? -1)];
+  const offset = Number(query.get("offset") ?? 0);
+  const limit = Number(query.get("limit") ?? -1);
   if (!Number.isInteger(offset) || !Number.isInteger(limit)) {
     throw new RegistryError(RegistryCode.BAD_REQUEST, "offset and limit must be integers");
   }

@@ -14,7 +14,8 @@ export function listIdsAtRisk(call: ApiCall): Promise<number[]> {
 export function putMapEntries(call: ApiCall): Promise<readonly number[]> {
   call.permissions.requireAdministrator();
   const body = jsonBody(call);
-  const [mapEntries, ids] = [MAP_ENTRIES.find((each) => each === body["mapEntries"]), body["ids"]];
+  const mapEntries = MAP_ENTRIES.find((each) => each === body["mapEntries"]);
+  const ids = body["ids"];
   if (mapEntries === undefined || !(ids === "all" || (Array.isArray(ids) && ids.every(isPositiveInt)))) {
     const expected = '"mapEntries" must be "declared" or "last", and "ids" a list of ids or "all"';
     throw new RegistryError(RegistryCode.UNPROCESSABLE, expected);

@@ -66,7 +66,8 @@ export function getNamesOfId(call: ApiCall, versions = withId(call)): IdNames {
 }
 
 export async function listSchemas(call: ApiCall): Promise<object[]> {
-  const [withDeleted, onlyLatest] = [flag(call, "deleted"), flag(call, "latestOnly")];
+  const withDeleted = flag(call, "deleted");
+  const onlyLatest = flag(call, "latestOnly");
   const ruleType = call.query.get("ruleType") ?? "";
   const all: StoredVersion[] = [];
   await visitSubjects(call, (subject) => {

@@ -35,7 +35,8 @@ export async function visitSubjects(call: ApiCall, visit: (subject: string) => v
 }
 
 export async function listSubjects(call: ApiCall): Promise<string[]> {
-  const [withDeleted, onlyDeleted] = [flag(call, "deleted"), flag(call, "deletedOnly")];
+  const withDeleted = flag(call, "deleted");
+  const onlyDeleted = flag(call, "deletedOnly");
   const listed: string[] = [];
   await visitSubjects(call, (subject) => {
     if (call.state.latest(subject, false) === undefined ? withDeleted || onlyDeleted : !onlyDeleted)
@@ -53,7 +54,8 @@ export function listVersions(call: ApiCall): number[] {
 }
 
 export function getLatestWithMetadata(call: ApiCall): object {
-  const [keys, values] = [call.query.getAll("key"), call.query.getAll("value")];
+  const keys = call.query.getAll("key");
+  const values = call.query.getAll("value");
   if (keys.length !== values.length) throw new RegistryError(RegistryCode.BAD_REQUEST, "Give one value for each key");
   const stored = versionsOf(call, describedSubject(call), flag(call, "deleted")).findLast(
     (each) => each.metadata !== undefined && keys.every((key, at) => String(propertiesOf(each)[key]) === values[at]),
@@ -136,7 +138,8 @@ export function deleteSubject(call: ApiCall): Promise<number[]> {
 }
 
 export function deleteVersion(call: ApiCall): Promise<number> {
-  const [subject, version] = [subjectNamed(call.args[0]!), versionNamed(call.args[1]!)];
+  const subject = subjectNamed(call.args[0]!);
+  const version = versionNamed(call.args[1]!);
   call.permissions.require("Delete", subject);
   return call.change(() => planDeleteVersion(call.state, subject, version, flag(call, "permanent")));
 }
@@ -175,7 +178,8 @@ function shownVersion(call: ApiCall): StoredVersion {
 }
 
 function namedVersion(call: ApiCall, withDeleted: boolean): StoredVersion {
-  const [subject, version] = [describedSubject(call), versionNamed(call.args[1]!)];
+  const subject = describedSubject(call);
+  const version = versionNamed(call.args[1]!);
   const latest = call.state.latest(subject, withDeleted);
   if (latest === undefined) throw subjectNotFound(subject);
   const stored = version === "latest" ? latest : call.state.version(subject, version);

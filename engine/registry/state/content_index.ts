@@ -36,7 +36,8 @@ export class ContentIndex<Version extends SubjectVersion> {
       const isSame = first.text === text && first.mapEntries === mapEntries && contentKeyOf(first) === key;
       if (isSame) return void group.add(version);
     }
-    const [group, ofText] = [new Set([version]), this.#byText.get(text) ?? new SetMap<string, Set<Version>>()];
+    const group = new Set([version]);
+    const ofText = this.#byText.get(text) ?? new SetMap<string, Set<Version>>();
     this.#byId.add(id, group);
     ofText.add(key, group);
     this.#byText.set(text, ofText);

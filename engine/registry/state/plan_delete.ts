@@ -6,7 +6,8 @@ import type { RegistryState, StoredVersion } from "./registry_state.ts";
 
 /** Throws RegistryError. The result is the deleted version numbers. */
 export function planDeleteSubject(state: RegistryState, subject: string, isPermanent: boolean): Plan<number[]> {
-  const [all, live] = [state.versions(subject, true), state.versions(subject, false)];
+  const all = state.versions(subject, true);
+  const live = state.versions(subject, false);
   if (all.length === 0) throw subjectNotFound(subject);
   if (isPermanent && live.length > 0) {
     const text = `Subject '${subject}' was not deleted first before being permanently deleted`;

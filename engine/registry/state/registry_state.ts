@@ -152,7 +152,8 @@ export class RegistryState implements StateMachine {
 
   recordsOf(changes: readonly Change[]): StateRecord[] {
     return changes.flatMap((change) => {
-      const [key, value] = [keyOf(change), valueOf(change)];
+      const key = keyOf(change);
+      const value = valueOf(change);
       const keys = value === null ? [...this.#otherKeys.get(key), key] : [key];
       return keys.map((each) => ({ key: Buffer.from(each), value: value === null ? null : Buffer.from(value) }));
     });
@@ -253,7 +254,8 @@ export class RegistryState implements StateMachine {
 
 /** The index of the first version that is not below `version`. */
 function placeOf(versions: readonly StoredVersion[], version: number): number {
-  let [low, high] = [0, versions.length];
+  let low = 0;
+  let high = versions.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if (versions[middle]!.version < version) low = middle + 1;

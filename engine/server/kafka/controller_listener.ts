@@ -50,7 +50,8 @@ export class ControllerListener {
     const own = withLater(SHARED_APIS, apis);
     const access = accessTo(store, "controller", own, options.logger);
     const envelope = envelopeApi(role, routerFor(options, own.filter(isEnveloped), access));
-    const [settings, limits] = [store.config.listeners, limitsOf(store)];
+    const settings = store.config.listeners;
+    const limits = limitsOf(store);
     const router = routerFor(options, [...own, envelope], access);
     const opened = settings.controllers;
     this.#server = new KafkaServer({ ...options, settings, opened, router, config: () => limits });

@@ -30,7 +30,9 @@ export async function refusalOfErasures(
 ): Promise<BatchRefusal | null> {
   const { access, clock, codecs } = call.services;
   const bytes = pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces);
-  const [[span], walk, turn] = [batchesIn(bytes, 0, bytes.length), new RecordWalk(), new Turn(clock)];
+  const [span] = batchesIn(bytes, 0, bytes.length);
+  const walk = new RecordWalk();
+  const turn = new Turn(clock);
   try {
     const packed = span === undefined ? null : packedRecordsOf(bytes, span);
     if (packed === null) return null;

@@ -134,7 +134,8 @@ function signersOf(rules: TokenRules, { clock, logger }: ListenerAuthOptions): S
     return UNSIGNED;
   }
   if (audiences.length === 0 && rules.allowsUnverifiedAudience !== true) {
-    const [expected, allow] = ["sasl.oauthbearer.expected.audience", "sasl.oauthbearer.allow.unverified.audience"];
+    const expected = "sasl.oauthbearer.expected.audience";
+    const allow = "sasl.oauthbearer.allow.unverified.audience";
     const advice = `set ${expected}; Apache Kafka 4.4 does not start without it or ${allow}=true`;
     logger.warn(`tokens issued for other services may be accepted: ${advice}`);
   }

@@ -42,7 +42,8 @@ export function claimsToBePeer(start: Uint8Array): boolean | null {
  */
 export function standingOf(caller: Caller, access: Access | null, config: ConfigTexts): Standing {
   if (access !== null) return access.permissionsOf({ caller }).has(ACT_IN_CLUSTER) ? "peer" : "client";
-  const [user, { name, type }] = [ownUser(config, caller.endpoint.listenerName), caller.principal];
+  const user = ownUser(config, caller.endpoint.listenerName);
+  const { name, type } = caller.principal;
   return user === undefined || (type === USER && name === user) ? "peer" : "unknown";
 }
 

@@ -28,7 +28,8 @@ export async function topicNamesInOrder(
 
 /** The index of the first of the sorted `names` that is not below `name`. */
 export function placeOf(names: readonly string[], name: string): number {
-  let [low, high] = [0, names.length];
+  let low = 0;
+  let high = names.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if (names[middle]! < name) low = middle + 1;

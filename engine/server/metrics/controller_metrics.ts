@@ -32,7 +32,8 @@ export class ControllerMetrics {
 
   async addTo(exposition: Exposition, turn: Turn): Promise<void> {
     const { epoch, image, leaderId } = this.#source;
-    let [offline, imbalanced] = [0, 0];
+    let offline = 0;
+    let imbalanced = 0;
     for (const { partitions } of image.topics()) {
       if (turn.isOver) await turn.next();
       for (const { leader, replicas } of partitions) {

@@ -13,7 +13,12 @@ const PIECE_GROWTH = 8;
 /** The space that a line needs for its partition and value, in addition to the name and labels. */
 const NUMBERS_BYTES_MAX = 64;
 
-const [LINE_FEED, QUOTE, COMMA, ZERO, BRACE, CLOSING_BRACE] = [10, 34, 44, 48, 123, 125];
+const LINE_FEED = 10;
+const QUOTE = 34;
+const COMMA = 44;
+const ZERO = 48;
+const BRACE = 123;
+const CLOSING_BRACE = 125;
 const NO_BYTES = new Uint8Array(0);
 const QUANTILES = [0.5, 0.9, 0.99, 1];
 const UTF8 = new TextEncoder();

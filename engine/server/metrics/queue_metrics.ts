@@ -60,7 +60,8 @@ export class QueueMetrics {
 
   #countsOf(queue: string): Count[] {
     const { store } = this.#broker;
-    const [jobs, state] = [store.image.topic(jobsTopicOf(queue)), store.image.topic(stateTopicOf(queue))];
+    const jobs = store.image.topic(jobsTopicOf(queue));
+    const state = store.image.topic(stateTopicOf(queue));
     if (jobs === undefined || state === undefined) return [];
     const led = (topic: string, index: number): Count[] => {
       const partition = store.partitions.openedAt(topic, index);

@@ -24,7 +24,8 @@ export function addRequests(exposition: Exposition, meter: RequestTimes, nowMs: 
 
 /** Kafka has broker-wide queues. Here requests and responses queue per connection, so they are summed. */
 export function addQueues(exposition: Exposition, connections: Iterable<KafkaConnection>): void {
-  let [requests, responses] = [0, 0];
+  let requests = 0;
+  let responses = 0;
   const parked = new Map([
     ["Produce", 0],
     ["Fetch", 0],

@@ -73,14 +73,16 @@ function parseFields(lines: readonly string[]): Map<string, string> | null {
   for (const line of lines) {
     const field = FIELD_LINE.exec(line);
     if (field === null) return null;
-    const [name, value] = [field[1]!.toLowerCase(), trimmed(field[2]!)];
+    const name = field[1]!.toLowerCase();
+    const value = trimmed(field[2]!);
     headers.set(name, headers.has(name) ? `${headers.get(name)}, ${value}` : value);
   }
   return headers;
 }
 
 function bodyLengthOf(headers: HttpHead["headers"], isOld: boolean): HttpHead["bodyLength"] | HttpRefusal {
-  const [coding, length] = [headers.get("transfer-encoding"), headers.get("content-length")];
+  const coding = headers.get("transfer-encoding");
+  const length = headers.get("content-length");
   if (coding === undefined) {
     const [only, ...others] = new Set(listOf(length ?? "0"));
     return others.length === 0 && /^\d+$/.test(only!) ? Number(only) : malformed("send one valid Content-Length");

@@ -20,7 +20,8 @@ export type ReadStep =
 
 const INCOMPLETE: ReadStep = { kind: "incomplete" };
 const NOTHING = Buffer.alloc(0);
-const [CR, LF] = [13, 10];
+const CR = 13;
+const LF = 10;
 const CHUNK_SIZE = /^[\da-f]+([ \t]*;[\t -~\x80-\xff]*)?$/i;
 const LINE_END = Buffer.from("\r\n");
 const HEAD_END = Buffer.from("\r\n\r\n");
@@ -67,7 +68,8 @@ export class HttpReader {
   }
 
   #beginBody(head: HttpHead): ReadStep {
-    const [{ bodyBytesMax }, { bodyLength }] = [this.#limits, head];
+    const { bodyBytesMax } = this.#limits;
+    const { bodyLength } = head;
     // A body that is not read must not be taken for the next request.
     if (bodyBytesMax === 0) return this.#complete(bodyLength === 0 ? head : { ...head, isPersistent: false });
     this.#expecting = bodyLength === "chunked" ? "size" : "body";

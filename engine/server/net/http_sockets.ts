@@ -26,7 +26,8 @@ export class OpenSockets {
   }
 
   add(socket: Socket): void {
-    const [{ connectionsMax }, { size }] = [this.#limits, this.#unauthenticated];
+    const { connectionsMax } = this.#limits;
+    const { size } = this.#unauthenticated;
     if (size + this.#authenticated.size >= connectionsMax) {
       const [oldest] = (
         size >= connectionsMax * UNAUTHENTICATED_SHARE ? this.#unauthenticated : this.#authenticated

@@ -56,7 +56,8 @@ export class Grants {
 
   /** Returns the verdict that applies to every resource matching the pattern of `acl`. */
   aboutAllOf(acl: Acl): Verdict {
-    const [name, kind] = [acl.resourceName, kindOf(acl)];
+    const name = acl.resourceName;
+    const kind = kindOf(acl);
     if (kind === WHOLE && name === WILDCARD) return this.#ofEveryName;
     return this.#ofEveryName | this.#table.covering(this.#id, name, kind, this.#prefixLengths);
   }

@@ -76,12 +76,16 @@ export class AclIndex {
     // No order is safe when stored ranges come into force together with other changes, so that takes one step.
     const isOneStep = matchesRanges !== this.#matchesRanges;
     if (preserved === this.#followed && !isOneStep) return;
-    const [newDenies, newAllows, oldAllows, oldDenies]: StoredAcl[][] = [[], [], [], []];
+    const newDenies: StoredAcl[] = [];
+    const newAllows: StoredAcl[] = [];
+    const oldAllows: StoredAcl[] = [];
+    const oldDenies: StoredAcl[] = [];
     const isAllow = ({ permissionType }: StoredAcl): boolean => permissionType === Permission.ALLOW;
     for (const { before, key, now } of preserved.differencesFrom(this.#followed)) {
       yield false;
       if (!isAclKey(key)) continue;
-      const [removed, added] = [before && aclOfFrame(before), now && aclOfFrame(now)];
+      const removed = before && aclOfFrame(before);
+      const added = now && aclOfFrame(now);
       if (removed !== undefined) (isAllow(removed) ? oldAllows : oldDenies).push(removed);
       if (added !== undefined) (isAllow(added) ? newAllows : newDenies).push(added);
     }

@@ -46,7 +46,8 @@ export function* aclCreationSteps(
   creations: readonly Acl[],
   lookup: AclLookup,
 ): Stepwise<Plan<Outcome>> {
-  const [{ image, newId }, budget] = [context, new SettingsBudget(context)];
+  const { image, newId } = context;
+  const budget = new SettingsBudget(context);
   yield* lookup.followInSteps(image);
   const seen = new Set<Iterable<StoredAcl>>();
   const known = new Set<string>();

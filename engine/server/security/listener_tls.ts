@@ -85,7 +85,8 @@ export class ListenerTls implements TlsListening {
   }
 
   *problems(): Generator<Problem, void, undefined> {
-    const [{ problem, refusal }, { listener }] = [this.identity, this.#options];
+    const { problem, refusal } = this.identity;
+    const { listener } = this.#options;
     if (problem !== null) yield { kind: "config_not_in_force", reason: `listener ${listener}: ${problem}` };
     const unfit = refusal === null ? this.#peerWarning : unfitCertificateText(listener, refusal);
     if (unfit !== null) yield { kind: "certificate_unfit_for_peers", reason: unfit };
@@ -112,7 +113,8 @@ export class ListenerTls implements TlsListening {
     const problem = this.#expiryProblem();
     if (problem === null) return;
     const { clock, logger } = this.#options;
-    const [{ kind, reason }, atMs] = [problem, clock.monotonicMs()];
+    const { kind, reason } = problem;
+    const atMs = clock.monotonicMs();
     if (reason === this.#logged?.reason && atMs - this.#logged.atMs < DAY_MS) return;
     this.#logged = { reason, atMs };
     if (kind === "certificate_expired") logger.error(reason);

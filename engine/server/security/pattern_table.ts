@@ -91,7 +91,8 @@ export class PatternTable {
 
   /** Rehashes into arrays with twice the space for the live entries plus a new one of `size` words. */
   #rehash(size: number): void {
-    const [slots, entries] = [this.#slots, this.#entries];
+    const slots = this.#slots;
+    const entries = this.#entries;
     const keptSlots: number[] = [];
     let words = size;
     for (let slot = 0; slot < slots.length; slot += 2) {

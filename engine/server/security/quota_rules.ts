@@ -63,7 +63,8 @@ export class QuotaRules {
   ofClient(kind: QuotaKind, user: string, clientId: string): QuotaLimit | null {
     if (!this.has(kind)) return null;
     const both = JSON.stringify([user, clientId]);
-    const [ofUser, ofClient] = [JSON.stringify([user]), JSON.stringify([null, clientId])];
+    const ofUser = JSON.stringify([user]);
+    const ofClient = JSON.stringify([null, clientId]);
     const candidates: readonly (readonly [user: Side, clientId: Side, sharedBy: string])[] = [
       [user, clientId, both],
       [user, null, both],

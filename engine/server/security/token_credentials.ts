@@ -23,7 +23,8 @@ export function tokenCredentials(hash: HashName, settings: TokenSettings): (toke
 
 function derive(hash: HashName, token: StoredToken, settings: TokenSettings): ScramCredential {
   const password = Buffer.from(tokenHmac(token, settings)).toString("base64");
-  const [salt, iterations] = [secretBytes(SALT_BYTES), SCRAM_ITERATIONS_MIN];
+  const salt = secretBytes(SALT_BYTES);
+  const iterations = SCRAM_ITERATIONS_MIN;
   return {
     salt,
     iterations,

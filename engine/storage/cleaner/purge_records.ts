@@ -38,10 +38,14 @@ export class RecordSieve {
 
   /** Null if the batch at `start`, which has data, stays as it is. Throws RecordsError. */
   sift(bytes: Uint8Array, start: number, unpacked: Uint8Array): SiftedRecords | null {
-    const [walk, baseOffset] = [this.#walk, batch.baseOffsetOf(bytes, start)];
+    const walk = this.#walk;
+    const baseOffset = batch.baseOffsetOf(bytes, start);
     const pieces: Uint8Array[] = [];
     const shifts: [number, number][] = [];
-    let [count, keptFrom, shift, maxTimestampDelta] = [0, 0, 0, -Infinity];
+    let count = 0;
+    let keptFrom = 0;
+    let shift = 0;
+    let maxTimestampDelta = -Infinity;
     for (walk.begin(unpacked, batch.recordsCountOf(bytes, start)); walk.next();) {
       const offset = baseOffset + walk.offsetDelta;
       const replacement = this.#replacementAt(offset);

@@ -51,7 +51,8 @@ export class PurgingCopy<Segment extends StoredBatches> {
   }
 
   async add(segment: Segment, output: BatchOutput): Promise<void> {
-    const [reader, { pace }] = [this.#reader, this.#task];
+    const reader = this.#reader;
+    const { pace } = this.#task;
     for (reader.begin(segment, 0); await reader.fill(); await output.flushAt(pace)) {
       while (reader.next()) {
         try {
@@ -75,7 +76,9 @@ export class PurgingCopy<Segment extends StoredBatches> {
   }
 
   #copy(unpacked: Uint8Array | null, output: BatchOutput): Promise<void> | undefined {
-    const [reader, { environment, pace }, { crc32c }] = [this.#reader, this.#task, scans()];
+    const reader = this.#reader;
+    const { environment, pace } = this.#task;
+    const { crc32c } = scans();
     const { bytes, sizeBytes, start } = reader;
     const isDeleted = unpacked !== null && unpacked.length > 0 && reader.lastOffset < this.#task.deletedBelow;
     const sifted = isDeleted ? NO_RECORDS : unpacked && this.#sieve.sift(bytes, start, unpacked);

@@ -23,7 +23,8 @@ export class SpentMarkers {
 
   /** Called for each commit or abort marker. Returns whether nothing is left that shows its transaction as open. */
   ends(producerId: number, offset: number): boolean {
-    const [snapshots, start] = [this.#snapshotOffsets, this.#startOffsets.get(producerId) ?? 0];
+    const snapshots = this.#snapshotOffsets;
+    const start = this.#startOffsets.get(producerId) ?? 0;
     this.#startOffsets.set(producerId, offset + 1);
     const nextSnapshot = snapshots[partitionPoint(snapshots.length, (at) => snapshots[at]! <= start)] ?? Infinity;
     return !this.#withKeptData.delete(producerId) && nextSnapshot > offset;

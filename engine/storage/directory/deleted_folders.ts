@@ -54,7 +54,8 @@ export class DeletedFolders {
 
   /** Renames on I/O threads. Once the renames are durable, `then` receives the folders that failed. */
   rename(deletion: Deletion, then: (left: DoomedFolder[]) => void): void {
-    const [counts, name] = [this.#renamingCounts, deletion.topic.toLowerCase()];
+    const counts = this.#renamingCounts;
+    const name = deletion.topic.toLowerCase();
     counts.set(name, (counts.get(name) ?? 0) + 1);
     const renaming = this.#rename(deletion)
       .then(then)

@@ -62,12 +62,14 @@ export class FolderCopy {
 
   /** Copies and fsyncs one file. Does nothing if the source no longer exists. */
   async copy(name: string, yieldsToAcks = false): Promise<void> {
-    const [from, to] = [`${this.#from.path}/${name}`, `${this.#to.path}/${name}`];
+    const from = `${this.#from.path}/${name}`;
+    const to = `${this.#to.path}/${name}`;
     const size = this.#from.disk.fileSize(from);
     if (size < 0) return;
     const modifiedMs = this.#from.disk.modifiedMs(from);
     this.#to.disk.remove(to);
-    const [source, target] = [this.#from.disk.file(from), this.#to.disk.file(to)];
+    const source = this.#from.disk.file(from);
+    const target = this.#to.disk.file(to);
     try {
       target.create();
       await this.#copyBytes(source, target, size, yieldsToAcks);
@@ -83,7 +85,8 @@ export class FolderCopy {
 
   async #copyBytes(source: DiskFile, target: DiskFile, size: number, yieldsToAcks: boolean): Promise<void> {
     const piece = new Uint8Array(Math.min(size, PIECE_BYTES));
-    const [reads, writes] = [this.#from.background, this.#to.background];
+    const reads = this.#from.background;
+    const writes = this.#to.background;
     for (let position = 0, dirtyBytes = 0; position < size;) {
       this.#checkWanted();
       const stepBytes = yieldsToAcks && writes.isPacing ? writes.writeBytes : Infinity;

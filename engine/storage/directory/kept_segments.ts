@@ -34,7 +34,8 @@ export async function keepSegments(disk: Disk, dir: string, to: string, offset: 
 
 /** The copy is fsynced, but not its name. Rejects with DiskFault. */
 export async function copyFile(disk: Disk, from: string, to: string): Promise<void> {
-  const [source, target] = [disk.file(from), disk.file(to)];
+  const source = disk.file(from);
+  const target = disk.file(to);
   try {
     await runSoon(copy(disk, source, target));
     await target.sync();

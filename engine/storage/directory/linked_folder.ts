@@ -42,7 +42,8 @@ export async function linkFolder(
 
 async function linkSegment(disk: Disk, segment: ListedSegment, from: string, to: string): Promise<void> {
   const { baseOffset, hasTxnIndex, identity, sizeBytes } = segment;
-  const [original, link] = [segmentPath(from, baseOffset, LOG_SUFFIX), segmentPath(to, baseOffset, LOG_SUFFIX)];
+  const original = segmentPath(from, baseOffset, LOG_SUFFIX);
+  const link = segmentPath(to, baseOffset, LOG_SUFFIX);
   await disk.linkLater!(original, link);
   const suffixes = [
     OFFSET_INDEX_SUFFIX,

@@ -411,7 +411,8 @@ export class LogDirectories {
   }
 
   async trimFront(log: Log): Promise<boolean> {
-    const [home, { logStartOffset }] = [this.#homeOf(log.topic, log.partition), log];
+    const home = this.#homeOf(log.topic, log.partition);
+    const { logStartOffset } = log;
     await home.persistLogStarts();
     return home.cleaner.trimFront(log, logStartOffset);
   }

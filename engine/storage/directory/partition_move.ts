@@ -63,10 +63,8 @@ export class PartitionMove {
     const { clock, from, log, random, to } = options;
     const name = suffixedDirectoryName(log.topic, log.partition, "future", random.uuid());
     this.#folder = `${to.directory.dir}/${name}`;
-    const [source, target] = [
-      { disk: from.disk, background: from.directory.background, path: log.dir },
-      { disk: to.disk, background: to.directory.background, path: this.#folder },
-    ];
+    const source = { disk: from.disk, background: from.directory.background, path: log.dir };
+    const target = { disk: to.disk, background: to.directory.background, path: this.#folder };
     this.#copy = new FolderCopy(source, target, clock, () => this.#check());
   }
 

@@ -60,7 +60,8 @@ export class StoredVerdicts {
 
   /** Null unless the partition had records here, and has no directory. */
   removalOf(topic: string, partition: number, topicId: string): LogDamaged | null {
-    const [disk, path] = [this.#disk, `${this.#dir}/${partitionDirectoryName(topic, partition)}`];
+    const disk = this.#disk;
+    const path = `${this.#dir}/${partitionDirectoryName(topic, partition)}`;
     if (disk.exists(path)) return null;
     const damage = removalDamage(this.checkpoints.of(topic, partition));
     const isNoted = (): boolean =>
@@ -71,7 +72,8 @@ export class StoredVerdicts {
   /** Null: a compaction is replacing its segments. */
   logOf(topic: string, partition: number): StoredLog | null {
     const folder = partitionDirectoryName(topic, partition);
-    const [disk, dir] = [this.#disk, `${this.#dir}/${folder}`];
+    const disk = this.#disk;
+    const dir = `${this.#dir}/${folder}`;
     const { logStartOffset, recoveryPoint } = this.checkpoints.of(topic, partition);
     const durableOffset = Math.max(recoveryPoint, this.#held?.journalEndOf(folder) ?? 0);
     const frontOffset = this.checkpoints.frontOf(topic, partition);

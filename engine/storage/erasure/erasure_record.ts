@@ -58,7 +58,8 @@ export function isErasureRecord({ headers, value }: AnyRecord): boolean {
 }
 
 export function erasureRecord({ key, ...fields }: PlainErasure): RecordInput {
-  const [bytes, header] = [Buffer.from(key, "latin1"), headerOf(fields)];
+  const bytes = Buffer.from(key, "latin1");
+  const header = headerOf(fields);
   if (fields.before === undefined && fields.isPrefix !== true) return { key: bytes, value: null, headers: [header] };
   return { key: utf8Of(PARTIAL_ERASURE_KEY), value: null, headers: [header, { key: KEY_HEADER, value: bytes }] };
 }

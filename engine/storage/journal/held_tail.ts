@@ -98,7 +98,8 @@ export class HeldTail implements FileTail {
 
   #extentAt(position: number): Extent {
     const extents = this.#extents;
-    let [low, high] = [0, extents.length - 1];
+    let low = 0;
+    let high = extents.length - 1;
     // Followers and the journal read what was added last.
     if (extents[high]!.position <= position) return extents[high]!;
     while (low < high) {

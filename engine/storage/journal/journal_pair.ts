@@ -73,7 +73,8 @@ export class JournalPair {
     // A prefill may begin while this waits.
     do await this.checkpointOther();
     while (this.#checkpointing !== null);
-    const [current, other] = [this.current, this.#other];
+    const current = this.current;
+    const other = this.#other;
     assert(other.isVoid && other.use.generation === current.use.generation + 1, "a journal file is used out of turn");
     [this.current, this.#other] = [other, current];
     this.#isOtherPrefilled = false;

@@ -106,7 +106,8 @@ export class BatchSearch {
   #trueEnd(position: number, { baseOffset, lastOffset, sizeBytes }: BatchHeader): number {
     const end = Math.min(position + sizeBytes, this.#sizeBytes);
     const storedCrc = this.#storedCrc(position);
-    let [crc, summed] = [0, position + ATTRIBUTES_AT];
+    let crc = 0;
+    let summed = position + ATTRIBUTES_AT;
     for (let at = position + BATCH_HEADER_BYTES; at < end; at = this.#nextCandidate(at + 1, end)) {
       const later = this.#plausibleAt(at, baseOffset + 1);
       if (later === null) continue;

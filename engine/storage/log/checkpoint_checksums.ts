@@ -33,7 +33,8 @@ export function hasChecksums(file: Uint8Array): boolean {
 
 /** Empty if the file has no checksum. */
 export function checkedLines(file: Uint8Array): CheckedLines[] {
-  const [bytes, found] = [bufferOf(file), [] as CheckedLines[]];
+  const bytes = bufferOf(file);
+  const found = [] as CheckedLines[];
   const nextLine = (from: number): number => bytes.indexOf(NEWLINE, from) + 1 || bytes.length;
   let start = hasChecksums(file) ? nextLine(nextLine(0)) : bytes.length;
   while (start < bytes.length) {

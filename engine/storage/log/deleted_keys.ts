@@ -138,7 +138,8 @@ export class DeletedKeys {
   }
 
   async #readOn(note: Note, end: number): Promise<void> {
-    const [log, { disk, scanner }] = [this.#log, this.#environment];
+    const log = this.#log;
+    const { disk, scanner } = this.#environment;
     const found = await whenLoaded(log.dir, () => {
       const segment = log.readableSegments.find(({ readableEnd }) => readableEnd > note.to);
       if (segment === undefined) return null;
@@ -161,14 +162,16 @@ export class DeletedKeys {
       const { start } = span;
       if (note.to >= end) return;
       if (scans().crc32c(bytes, start + batch.ATTRIBUTES_AT, span.end) !== batch.crcOf(bytes, start)) return;
-      const [baseOffset, next] = [batch.baseOffsetOf(bytes, start), batch.nextOffsetOf(bytes, start)];
+      const baseOffset = batch.baseOffsetOf(bytes, start);
+      const next = batch.nextOffsetOf(bytes, start);
       // The records of a gap may have had any key.
       if (baseOffset > note.to) note.from = baseOffset;
       const count = batch.recordsCountOf(bytes, start);
       // Unlike a purge, what stands for lost or trimmed records has one timestamp for both.
       const isFiller = count === 0 && batch.baseTimestampOf(bytes, start) === batch.maxTimestampOf(bytes, start);
       if (count !== next - baseOffset && (isFiller || !this.lacksOnlyErased)) note.from = next;
-      const [attributes, producerId] = [batch.attributesOf(bytes, start), batch.producerIdOf(bytes, start)];
+      const attributes = batch.attributesOf(bytes, start);
+      const producerId = batch.producerIdOf(bytes, start);
       if (!isAborted(this.#log, { attributes, baseOffset, producerId })) {
         for (const { key, offset } of recordsOfBatch(bytes, span, note.to as Offset, this.#environment.codecs)) {
           if (key === null || offset >= end) continue;

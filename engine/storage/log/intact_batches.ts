@@ -44,12 +44,14 @@ export function scanFrom(log: SurveyedLog, offset: Offset, { durableOffset, star
   );
   let scanned: ScannedLog = { endOffset: startOffset, broken: null };
   for (let index = first; index < bases.length && scanned.broken === null; index++) {
-    const [baseOffset, nextBase] = [bases[index]!, bases[index + 1]];
+    const baseOffset = bases[index]!;
+    const nextBase = bases[index + 1];
     scanned = withFile(disk, segmentPath(dir, baseOffset, LOG_SUFFIX), (file) => {
       const search = new BatchSearch(file);
       const indexed = offset > baseOffset ? indexedPosition(disk, dir, baseOffset, offset) : 0;
       const start = indexed > 0 ? search.batchAt(indexed, baseOffset) : null;
-      let [position, endOffset]: [number, number] = [start?.position ?? 0, start?.baseOffset ?? baseOffset];
+      let position: number = start?.position ?? 0;
+      let endOffset: number = start?.baseOffset ?? baseOffset;
       let isDense = !log.isCompacted;
       let hasLater = false;
       for (const batch of intactBatches(search, { position, offset: endOffset, nextBase, durableOffset })) {

@@ -147,7 +147,8 @@ export class LogRetention {
       log.closeIdleFiles();
       return 0;
     }
-    const [{ all }, { config, logEndOffset }] = [segments, log];
+    const { all } = segments;
+    const { config, logEndOffset } = log;
     const { count: untimed } = yield* countAt(clockMs, false);
     const aged = yield* countAged(log, environment, all.slice(untimed, byClock), {
       nowMs: clockMs,
@@ -165,7 +166,8 @@ export class LogRetention {
 
   /** A FrontGuard can hold back those that the log start has not passed. */
   *#countReleased(expired: number): Steps<number> {
-    const [{ guard }, { log, segments }] = [this, this.#parts];
+    const { guard } = this;
+    const { log, segments } = this.#parts;
     if (guard === null) return expired;
     // What the guard appends must not go with them.
     if (expired === segments.all.length) yield* waitFor(this.#parts.rollAtEnd());

@@ -17,7 +17,8 @@ const BATCHES_MAX = 10_000;
 /** Steps over the transaction markers and aborted batches that directly follow `from`. Throws KafkaError. */
 export function skipToRecord(log: SearchedLog, scanner: HeaderScanner, from: Offset, stableOffset: Offset): Offset {
   const segments = log.readableSegments;
-  let [offset, left] = [from, BATCHES_MAX];
+  let offset = from;
+  let left = BATCHES_MAX;
   for (let at = partitionPoint(segments.length, (each) => segments[each]!.readableEnd <= from); ; at++) {
     const segment = segments[at];
     if (segment === undefined || offset >= stableOffset || offset < segment.baseOffset) return offset;

@@ -17,7 +17,8 @@ export class ReadOnlySync {
   /** The journal has the records below `journaledEnd`. Throws DiskFault. */
   cover(segments: readonly ForeignSegment[], directories: readonly string[], journaledEnd: number): void {
     if (this.#fault !== null) throw this.#fault;
-    const [from, end] = [Math.max(this.#durableEnd, journaledEnd), segments.at(-1)!.readableEnd];
+    const from = Math.max(this.#durableEnd, journaledEnd);
+    const end = segments.at(-1)!.readableEnd;
     const unsynced = end > from ? segments.filter(({ readableEnd }) => readableEnd > from) : [];
     try {
       for (const { file } of unsynced) this.#sync(file.path);

@@ -69,7 +69,9 @@ export class ReadOnlyTransactions {
   endAsOf(from: number, timestamp: number): { readonly end: number; readonly latest: number } {
     const { lastStableOffset, unmarked } = this;
     const open = new Set<number>();
-    let [result, latest, isWanted] = [{ end: from, latest: timestamp }, timestamp, false];
+    let result = { end: from, latest: timestamp };
+    let latest = timestamp;
+    let isWanted = false;
     for (const batch of headersFrom(this.#log, from, this.#scanner)) {
       if (batch.baseOffset >= lastStableOffset) break;
       if ((batch.attributes & CONTROL_BIT) !== 0) {

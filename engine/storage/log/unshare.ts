@@ -10,7 +10,8 @@ export function unshare(disk: Disk, dir: string, path: string, sizeBytes = Infin
   if (disk.isLinked?.(path) !== true) return false;
   // Every open of a log removes files with this suffix.
   const copyPath = path + CLEANED_SUFFIX;
-  const [source, target] = [disk.file(path), disk.file(copyPath)];
+  const source = disk.file(path);
+  const target = disk.file(copyPath);
   try {
     disk.remove(copyPath);
     runNow(copy(disk, source, target, sizeBytes));

@@ -23,7 +23,8 @@ export function copyRanges(ranges: readonly FileRange[], target: Uint8Array): So
 }
 
 async function copyCold(ranges: readonly FileRange[], target: Uint8Array, cachedBytes: number): Promise<Uint8Array> {
-  let [start, done] = [0, cachedBytes];
+  let start = 0;
+  let done = cachedBytes;
   const keep = (piece: Uint8Array): void => {
     target.set(piece, done);
     done += piece.length;

@@ -74,7 +74,8 @@ class FrontCopy {
 
   async run(): Promise<void> {
     const { environment, isCompacted, log, pace } = this.#task;
-    const [from, to] = [log.logStartOffset, this.#guard()];
+    const from = log.logStartOffset;
+    const to = this.#guard();
     await this.#requireSpace(from, to);
     await pace.during(log.compaction.resumeSwap());
     for await (const run of copyBatches({ ...this.#task, native: scans(), from, to, knowsLength: false })) {

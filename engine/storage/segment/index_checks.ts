@@ -13,7 +13,8 @@ import { TIME_ENTRY_BYTES, entryTimestamp, timeEntryOffset } from "./time_index.
 /** Whether the entries of both indexes ascend, and lie within the segment. */
 export function areEntriesInOrder(segment: ReadableSegment, offsets: Uint8Array, times: Uint8Array): boolean {
   const { baseOffset, readableBytes, readableEnd } = segment;
-  let [offset, position]: [number, number] = [baseOffset - 1, 0];
+  let offset: number = baseOffset - 1;
+  let position: number = 0;
   for (let entry = 0; entry < offsets.length / OFFSET_ENTRY_BYTES; entry++) {
     if (entryOffset(offsets, entry, baseOffset) <= offset || entryPosition(offsets, entry) <= position) return false;
     offset = entryOffset(offsets, entry, baseOffset);

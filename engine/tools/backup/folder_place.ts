@@ -24,7 +24,8 @@ export class FolderPlace implements BackupPlace {
 
   /** Creates the folder if it does not exist. */
   async lock(): Promise<BackupLock> {
-    const [disk, dir] = [this.#disk, this.name];
+    const disk = this.#disk;
+    const dir = this.name;
     makeDirectories(disk, dir);
     const foreign = disk.list(dir).find((name) => !OWN_NAMES.includes(name));
     if (foreign !== undefined && !(await this.list("manifests")).some((key) => key.endsWith(".manifest"))) {

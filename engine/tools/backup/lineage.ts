@@ -14,7 +14,8 @@ import type { GivenUp } from "../../storage/log/salvage_note.ts";
 
 /** Whether the logs were founded separately. A restored log has lost its beginning, and so counts as related to any. */
 export function areUnrelated(one: History, other: History): boolean {
-  const [ours, theirs] = [foundingStamp(one), foundingStamp(other)];
+  const ours = foundingStamp(one);
+  const theirs = foundingStamp(other);
   return ours !== NO_STAMP && theirs !== NO_STAMP && ours !== theirs;
 }
 
@@ -64,7 +65,8 @@ export function hasAnyOf(manifest: Manifest, lacks: readonly Lack[]): boolean {
   return lacks.some(({ from, log: { partition, topicId }, to }) => {
     const log = logs.get(`${topicId} ${partition}`);
     if (log === undefined) return false;
-    const [first, end] = [Math.max(from, log.startOffset), Math.min(to, endOfLog(log))];
+    const first = Math.max(from, log.startOffset);
+    const end = Math.min(to, endOfLog(log));
     return first < end && !(log.givenUp ?? []).some((own) => own.from <= first && own.to >= end);
   });
 }
@@ -122,7 +124,8 @@ export async function keepsRecords(
   const gone = (earlier.machine?.further ?? []).filter(({ directories }) => !directoryIds.includes(directories[0]!.id));
   const logs = new Map(partitionLogsOf(later).map((log) => [`${log.topicId} ${log.partition}`, log]));
   for (const old of gone.flatMap((broker) => broker.logs).filter(({ isChosen }) => isChosen === true)) {
-    const [log, lastOffset] = [logs.get(`${old.topicId} ${old.partition}`), endOfLog(old) - 1];
+    const log = logs.get(`${old.topicId} ${old.partition}`);
+    const lastOffset = endOfLog(old) - 1;
     const header = old.segments.findLast(({ lastBatch }) => lastBatch !== null)?.lastBatch?.header;
     // Retention and compaction remove batches on purpose.
     if (log === undefined || header === undefined || log.startOffset > lastOffset || log.cleanedOffset !== null)

@@ -24,7 +24,8 @@ export interface LogFront {
 
 /** Where each log starts, by partition name. The caller reads these just before the backup time. */
 export async function readFronts(node: LiveNode): Promise<ReadonlyMap<string, LogFront>> {
-  const [fronts, checkpoints] = [new Map<string, LogFront>(), node.checkpoints()];
+  const fronts = new Map<string, LogFront>();
+  const checkpoints = node.checkpoints();
   for (const place of node.places()) {
     await retryUntilConsistent(() => {
       const found = node.find(place);

@@ -27,7 +27,8 @@ export function machineBackup(
   nodes: readonly BackedUpNode[],
   before: MetadataImage,
 ): BackedUpNode | null {
-  const [image, { nodeIds }] = [newestImage(nodes), machine];
+  const image = newestImage(nodes);
+  const { nodeIds } = machine;
   const replicas = nodes.flatMap(({ manifest: { logs, nodeId } }) => logs.map((log) => ({ nodeId, log })));
   const byName = Map.groupBy(
     replicas.filter(({ log }) => isKnown(image, log)),

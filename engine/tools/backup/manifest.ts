@@ -119,7 +119,9 @@ export interface SavedBroker extends Manifest {
 }
 
 /** A release that knows no znodes, or no further brokers, would not restore them and would delete their chunks. */
-const [VERSION, VERSION_WITH_ZNODES, VERSION_OF_MACHINE] = [1, 2, 3];
+const VERSION = 1;
+const VERSION_WITH_ZNODES = 2;
+const VERSION_OF_MACHINE = 3;
 
 /** The format has two lines: the SHA-256 of the JSON, then the JSON. */
 export function formatManifest(manifest: Manifest): Uint8Array {

@@ -104,7 +104,9 @@ export class NodeCopy {
 
   /** Resolves to null if a later backup time would give a better backup. */
   async conclude(timeMs: number, last: CopiedMetadata, acceptsLoss: boolean): Promise<BackedUpNode | null> {
-    const [{ image, isMember, metadata }, before, fronts] = [last, this.#settled, this.#fronts];
+    const { image, isMember, metadata } = last;
+    const before = this.#settled;
+    const fronts = this.#fronts;
     const { clusterId, disk, nodeId } = this.node;
     refuseMergedFolders(this.node, image, this.#copied.values());
     const found = [...this.#copied.values()]
@@ -220,7 +222,8 @@ export class NodeCopy {
    */
   async beginPass(): Promise<() => Promise<void>> {
     await retryUntilConsistent(() => this.#copier.readJournals(this.node.directories.map(({ path }) => path)));
-    const [places, logs] = [this.node.places(), new Map<string, SavedLog>()];
+    const places = this.node.places();
+    const logs = new Map<string, SavedLog>();
     let checkpoints = this.node.checkpoints();
     const copyAll = async (isLast: boolean): Promise<void> => {
       for (const place of places.filter(({ topic }) => COPIED_LAST.includes(topic) === isLast)) {
@@ -265,7 +268,8 @@ export class NodeCopy {
     const isBeingCleaned = this.node.disk
       .list(path)
       .some((name) => name.endsWith(CLEANED_SUFFIX) || name.endsWith(SWAP_SUFFIX));
-    const [start, { baseOffset }] = [starts.get(topic, partition) ?? 0, segments[0]!];
+    const start = starts.get(topic, partition) ?? 0;
+    const { baseOffset } = segments[0]!;
     const givenUp = readSalvageNote(this.node.disk, path);
     const log = {
       topic,

@@ -247,7 +247,8 @@ class Restore {
 
   /** Ends every open transaction, and rewinds coordinator state to match the restored logs. */
   async #repair(log: Log, planned: PlannedLog, { markerTimes }: Written): Promise<void> {
-    const [tools, plan] = [this.#tools, this.#plan];
+    const tools = this.#tools;
+    const plan = this.#plan;
     const epoch = restoredEpoch(plan, log.topicId, log.partition);
     const committing: number[] = [];
     for (const producer of log.producers.activeProducers()) {
@@ -276,7 +277,8 @@ class Restore {
 
   /** The node may have acknowledged more after the backup, so it catches up before it votes. */
   async #copyRaftLog(partition: number, { files, segments }: SavedMetadata): Promise<void> {
-    const [destination, folder] = [this.#destinations[0]!, await this.#writeRaftLog(partition, segments)];
+    const destination = this.#destinations[0]!;
+    const folder = await this.#writeRaftLog(partition, segments);
     await this.#writeFiles(destination, folder, files);
     destination.disk.replaceFile(historyPath(folder), formatHistoryFile(NEW_REPLICA));
     if (partition === 0) new RewoundMark(destination.disk, destination.dir).set();
@@ -284,7 +286,9 @@ class Restore {
 
   /** Restores as a new replica, because the old one may have voted and acknowledged writes after the backup. */
   async #restoreZnodes(saved: SavedZnodes): Promise<void> {
-    const [{ clock, random }, { znodes }, { dir, disk }] = [this.#tools, this.#plan, this.#destinations[0]!];
+    const { clock, random } = this.#tools;
+    const { znodes } = this.#plan;
+    const { dir, disk } = this.#destinations[0]!;
     const folder = `${dir}/${ZNODE_LOG_DIRECTORY}`;
     if (znodes === null) await this.#copyRaftLog(ZNODE_PARTITION, saved);
     else {

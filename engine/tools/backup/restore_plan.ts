@@ -91,7 +91,8 @@ type TopicsPlan = Omit<RestorePlan, "znodes">;
 
 function planWithoutTopics(id: number, manifest: Manifest, point: RestorePoint): TopicsPlan {
   if (point.offsets.size > 0) throw new UsageError(`--to-offset: backup ${id} has only znodes`);
-  const [image, timeMs] = [EMPTY_IMAGE, point.timeMs ?? manifest.timeMs];
+  const image = EMPTY_IMAGE;
+  const timeMs = point.timeMs ?? manifest.timeMs;
   return { id, manifest, timeMs, image, newest: image, logs: [], transactions: null, keepsMetadata: true, losses: [] };
 }
 
@@ -242,7 +243,8 @@ async function lossesOfTruncation(tools: Tools, log: SavedLog, offset: number, e
 }
 
 function lossesOfMember(image: MetadataImage, manifest: Manifest): string[] {
-  const [{ nodeId }, nodeIds] = [manifest, brokersOf(manifest).map((broker) => broker.nodeId)];
+  const { nodeId } = manifest;
+  const nodeIds = brokersOf(manifest).map((broker) => broker.nodeId);
   if (!image.brokers.has(nodeId)) throw new UsageError(`--standalone: node ${nodeId} is not a broker`);
   return [...image.topics()].flatMap(({ name, partitions }) => {
     const count = partitions.filter(({ isr }) => !isr.some((id) => nodeIds.includes(id))).length;

@@ -151,7 +151,9 @@ export class SegmentCopier {
   #readRun(file: PinnedFile, position: number, startOffset: number, length = CHUNK_BYTES): Run | null {
     const scan = this.#scan;
     const bytes = file.read(position, length);
-    let [end, lastBatchAt, endOffset] = [0, 0, startOffset];
+    let end = 0;
+    let lastBatchAt = 0;
+    let endOffset = startOffset;
     let result: number = SCAN_FULL;
     while (result === SCAN_FULL && end < bytes.length) {
       result = scanStored(scans(), bytes.subarray(end), bytes.length - end, scan);

@@ -145,7 +145,8 @@ export function shareRunOf(wish: FetchWish, bytes: Uint8Array, crc32c: Crc32c): 
 
 function runOf(wish: FetchWish, fetched: FetchedBytes, crc32c: Crc32c): FetchedRun | KafkaError {
   const { aborted, bytes } = fetched;
-  const [spans, gaps] = [[] as BatchSpan[], [] as { from: number; to: number }[]];
+  const spans = [] as BatchSpan[];
+  const gaps = [] as { from: number; to: number }[];
   let next = wish.from;
   for (const span of batchesIn(bytes, 0, bytes.length)) {
     const { end, start } = span;
@@ -154,11 +155,9 @@ function runOf(wish: FetchWish, fetched: FetchedBytes, crc32c: Crc32c): FetchedR
       if (next > wish.from) break;
       return damaged(wish, next, "its CRC does not match");
     }
-    const [from, to, isAborted] = [
-      batch.baseOffsetOf(bytes, start),
-      batch.nextOffsetOf(bytes, start),
-      aborted.covers(bytes, span),
-    ];
+    const from = batch.baseOffsetOf(bytes, start);
+    const to = batch.nextOffsetOf(bytes, start);
+    const isAborted = aborted.covers(bytes, span);
     if (!isAborted) spans.push(span);
     if (isAborted || (batch.attributesOf(bytes, start) & batch.CONTROL_BIT) !== 0) {
       if (gaps.at(-1)?.to === from) gaps.at(-1)!.to = to;

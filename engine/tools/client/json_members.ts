@@ -15,7 +15,7 @@ export function jsonMembers(json: string): Map<string | number, string> {
   const first = json.search(/\S/);
   if (json[first] !== "{" && json[first] !== "[") return members;
   let name: string | null = null;
-  for (let [at, start, depth] = [first + 1, first + 1, 1]; depth > 0; at++) {
+  for (let at = first + 1, start = first + 1, depth = 1; depth > 0; at++) {
     const char = json[at];
     if (char === '"') at = closingQuote(json, at);
     else if (char === "{" || char === "[") depth++;

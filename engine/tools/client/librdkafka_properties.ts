@@ -33,7 +33,8 @@ const JAVA_NAMES: Properties = new Map([
 
 /** If a file sets both names of a property, the Java name takes precedence. */
 export function translateLibrdkafka(given: Properties): Translation {
-  const [settings, sources] = [new Map(given), new Map<string, string>()];
+  const settings = new Map(given);
+  const sources = new Map<string, string>();
   const warnings: string[] = [];
   for (const [name, javaName] of JAVA_NAMES) {
     const value = javaValue(given, name);

@@ -180,7 +180,9 @@ export class Operation {
     heldMs = 0,
   ): Promise<Result> {
     const { nodeId } = route;
-    let [client, waitedMs, isOver]: [Client | null, number, boolean] = [null, -heldMs, false];
+    let client: Client | null = null;
+    let waitedMs: number = -heldMs;
+    let isOver: boolean = false;
     const outcome = Promise.withResolvers<Result>();
     const abandon = (error: unknown): void => {
       if (isOver) return;

@@ -147,7 +147,8 @@ export class Producer {
       const stamps: ProducerStamp[] = [];
       for (const part of parts) stamps.push(this.#next.get(part.route) ?? (await this.#firstStamp(operation)));
       const nexts = parts.map(({ batches }, at) => stampAll(batches, stamps[at]!, this.#crc32c));
-      let [copiesSent, copiesRefused] = [0, 0];
+      let copiesSent = 0;
+      let copiesRefused = 0;
       const sendCopy = (client: Client): Promise<Result> =>
         send(client, copiesSent++ > copiesRefused).catch((error: unknown) => {
           if (error instanceof Refused) copiesRefused++;

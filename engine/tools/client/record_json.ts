@@ -109,7 +109,8 @@ export function parseRecordJson(text: string, hasRegistry = false): JsonRecord {
 }
 
 function jsonPartOf(line: string, fields: Record<string, unknown>, part: Part): JsonPart | null {
-  const [given, named] = [fields[part], fields[`${part}Schema`]];
+  const given = fields[part];
+  const named = fields[`${part}Schema`];
   if (given === undefined || named === null) return null;
   if (named === undefined) {
     if (typeof given === "string") return { json: given, isText: true, schema: null };

@@ -142,7 +142,8 @@ interface Accounts {
 /** An account exists only if its password is set. */
 function accountsOf(variables: Variables): Accounts {
   const account = (prefix: string, defaultName: string): Account[] => {
-    const [name, password] = [variables[`${prefix}_USER`], variables[`${prefix}_PASSWORD`]];
+    const name = variables[`${prefix}_USER`];
+    const password = variables[`${prefix}_PASSWORD`];
     return password ? [{ name: name || defaultName, password }] : [];
   };
   const words = (text: string): string[] => text.split(/[,;\s]+/).filter(Boolean);

@@ -43,7 +43,8 @@ export function sourceScript(path: string, before: Variables, host: HostEnvironm
 
 function* statementsOf(text: string): Generator<Statement> {
   let words: string[] = [];
-  let [depth, isChained] = [0, false];
+  let depth = 0;
+  let isChained = false;
   for (const [token] of `${text.replaceAll("\r\n", "\n")}\n`.matchAll(TOKEN)) {
     if (token.startsWith("#") || token === "\\\n") continue;
     if (/^([;\n(){]|&&|\|\|)$/.test(token)) {
@@ -75,7 +76,8 @@ function assign(words: readonly string[], before: Variables): Variables {
 function mergeBranches(skipped: Variables, taken: Variables): Variables {
   const merged = { ...skipped };
   for (const name of Object.keys(taken).filter((each) => taken[each] !== skipped[each])) {
-    const [one, other] = [new Set(skipped[name]?.match(/\S+/g)), new Set(taken[name]?.match(/\S+/g))];
+    const one = new Set(skipped[name]?.match(/\S+/g));
+    const other = new Set(taken[name]?.match(/\S+/g));
     const mark = (word: string): string => (one.has(word) && other.has(word) ? word : word + CONDITIONAL);
     merged[name] = Array.from(one.union(other), mark).join(" ");
   }

@@ -57,7 +57,8 @@ export class LostMarkers {
   batch({ baseOffset, bytes, isLegacy }: FoundBatch): void {
     const attributes = isLegacy ? 0 : attributesOf(bytes, 0);
     if ((attributes & TRANSACTIONAL_BIT) === 0) return;
-    const [producerId, producerEpoch] = [producerIdOf(bytes, 0), producerEpochOf(bytes, 0)];
+    const producerId = producerIdOf(bytes, 0);
+    const producerEpoch = producerEpochOf(bytes, 0);
     const isMarker = (attributes & CONTROL_BIT) !== 0;
     const open = this.#open.get(producerId);
     // A marker raises the epoch of its own transaction by at most one.

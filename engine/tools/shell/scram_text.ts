@@ -17,7 +17,8 @@ export function isScram(mechanism: string): boolean {
 
 /** Unlike `scramCredential`, it takes a password with any characters. */
 export function passwordCredential(mechanism: string, name: string, password: string): ScramUpsertion {
-  const [salt, iterations] = [secretBytes(SALT_BYTES), SCRAM_ITERATIONS_MIN];
+  const salt = secretBytes(SALT_BYTES);
+  const iterations = SCRAM_ITERATIONS_MIN;
   const salted = saltedPassword(SCRAM_HASHES.get(mechanism)!, password, salt, iterations);
   return { name, mechanism: SCRAM_NUMBERS.get(mechanism)!, iterations, salt, saltedPassword: salted };
 }

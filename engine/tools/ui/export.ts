@@ -31,9 +31,13 @@ export async function exportMessages(context: RequestContext, query: ApiRequest<
   const { committed, format, rowsMax } = query;
   const key = keyOfQuery(query);
   const paths = query.columns.map(parsePath);
-  const [needle, decoder] = [new Needle(query.text), new MessageDecoder(context, query)];
-  const [turn, call] = [new Turn(context.clock), new Turn(context.clock, CALL_MS)];
-  let [text, count, isLossy] = ["", 0, false];
+  const needle = new Needle(query.text);
+  const decoder = new MessageDecoder(context, query);
+  const turn = new Turn(context.clock);
+  const call = new Turn(context.clock, CALL_MS);
+  let text = "";
+  let count = 0;
+  let isLossy = false;
   const isFull = (): boolean => count === rowsMax || text.length >= TEXT_LENGTH;
 
   const add = async (partition: number, record: StoredRecord): Promise<void> => {

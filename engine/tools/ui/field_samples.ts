@@ -31,10 +31,12 @@ export async function suggestFields(context: RequestContext, request: ApiRequest
     offsetsOf(context, places, LATEST, true),
   ]);
   const filled = places.filter((_, at) => (starts[at] ?? Infinity) < (ends[at] ?? 0)).slice(0, PARTITIONS_SAMPLED);
-  const [decoder, turn] = [new MessageDecoder(context, request), new Turn(context.clock)];
+  const decoder = new MessageDecoder(context, request);
+  const turn = new Turn(context.clock);
   /** The beginnings of each field's values. */
   const values = new Map<string, Set<string>>();
-  let [events, others] = [0, 0];
+  let events = 0;
+  let others = 0;
   for (const { partition } of filled) {
     const offset = Math.max(starts[partition]!, ends[partition]! - RECORDS_PER_PARTITION);
     const reading = { topic, partition, offset, bytesMax: FETCH_BYTES, committed: true };

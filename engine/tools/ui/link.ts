@@ -91,7 +91,8 @@ export class Link {
   }
 
   get #server(): { readonly servers: string; readonly dialer: Dialer; readonly login?: Credentials } {
-    const [{ host, port }, login] = [this.#own, this.#login];
+    const { host, port } = this.#own;
+    const login = this.#login;
     return { servers: formatHostAndPort(host, port), dialer: this.#dialer(), ...(login !== null && { login }) };
   }
 
@@ -128,7 +129,8 @@ export class Link {
     const checksHost = config.effectiveText("ssl.endpoint.identification.algorithm") !== "";
     const toSelf = identity === null ? SYSTEM_DIALER : ownTlsDialer(identity);
     const toOthers = identity === null ? SYSTEM_DIALER : tlsDialer(identity, checksHost);
-    const [own, streams] = [this.#own, this.#streams];
+    const own = this.#own;
+    const streams = this.#streams;
     return {
       connect: async (host, port, { onData, onEnd }) => {
         let stream: TcpStream | null = null;

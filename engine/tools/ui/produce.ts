@@ -58,7 +58,8 @@ async function recordOf(context: RequestContext, params: NewMessage): Promise<Re
   }));
   let record: RecordInput = { value: null, headers: keeps.includes("headers") ? original!.headers : typedHeaders };
   for (const part of PARTS) {
-    const [text, encoding] = [params[part], params[`${part}Encoding`] ?? null];
+    const text = params[part];
+    const encoding = params[`${part}Encoding`] ?? null;
     if (keeps.includes(part)) record = { ...record, [part]: original![part] };
     else if (text !== null && encoding !== null && encoding.kind !== "base64") {
       record = encoded(record, part, text, await schemaFor(context, encoding, original, part), encoding.message);

@@ -24,7 +24,8 @@ export async function planPurge(context: RequestContext, request: ApiRequest<"pl
   const starts = await offsetsOf(context, places, EARLIEST);
   const ends = await offsetsOf(context, places, LATEST);
   const ranges = places.map(({ partition }, at): PurgeRange => {
-    const [start, end] = [starts[at], ends[at]];
+    const start = starts[at];
+    const end = ends[at];
     if (start !== null && end !== null) return { partition, start, end };
     throw new Refusal("away", `no leader of partition ${partition} responds: try again when it has one`);
   });

@@ -17,7 +17,8 @@ export function parsed(body: Uint8Array): unknown {
 }
 
 function isTooDeep(body: Uint8Array): boolean {
-  let [depth, isInString] = [0, false];
+  let depth = 0;
+  let isInString = false;
   for (let at = 0; at < body.length && depth <= DEPTH_MAX; at++) {
     const byte = body[at];
     if (byte === QUOTE) isInString = !isInString;

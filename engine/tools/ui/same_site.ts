@@ -22,7 +22,8 @@ export function checkHost(request: HttpRequest, names: readonly string[]): void 
 
 /** Prevents CSRF: forms cannot send application/json, and cross-origin scripts need CORS, which is never granted. */
 export function checkCall({ headers, method }: HttpRequest): void {
-  const [site, origin] = [headers.get("sec-fetch-site"), headers.get("origin")];
+  const site = headers.get("sec-fetch-site");
+  const origin = headers.get("origin");
   const isOwn =
     site === undefined
       ? origin === undefined || URL.parse(origin)?.host === headers.get("host")

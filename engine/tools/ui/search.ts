@@ -78,7 +78,9 @@ export async function searchScope(context: RequestContext, query: MessageQuery):
   const ends = topic.partitions.map((_, partition) => query.after?.[partition] ?? null);
   const ranges = places.flatMap(({ partition }, at): SearchRange[] => {
     if (rest?.has(partition) === false) return [];
-    const [start, end, found] = [starts[at], latest[at], timed[at]];
+    const start = starts[at];
+    const end = latest[at];
+    const found = timed[at];
     if (start === null || end === null || found === null) {
       skipped.push(partition);
       return [];
@@ -159,7 +161,8 @@ class Search {
 
   /** Picks the partition whose next message sorts first. One with an unknown timestamp takes priority. */
   #nextCursor(cursors: readonly PartitionCursor[]): PartitionCursor | null {
-    let [best, bestRank]: [PartitionCursor | null, number] = [null, Infinity];
+    let best: PartitionCursor | null = null;
+    let bestRank: number = Infinity;
     for (const cursor of cursors) {
       if (cursor.hits.length === 0 && cursor.unread.from >= cursor.unread.to) continue;
       const time = cursor.hits.at(0)?.time ?? cursor.unread.time;
@@ -207,7 +210,8 @@ class Search {
     for (const hit of hits) {
       if (this.#turn.isOver) await this.#turn.next();
       const decoded = await this.#decoder.decode(hit);
-      const [key, value] = [this.#excerptOf(decoded, "key"), this.#excerptOf(decoded, "value")];
+      const key = this.#excerptOf(decoded, "key");
+      const value = this.#excerptOf(decoded, "value");
       const fields = new RecordFields(decoded.readable);
       const cells = this.#columns.map((path) => this.#needle.excerptOf(fields.at(path)));
       const row = { partition, offset: hit.offset, time: hit.timestamp, key, value, bytes: sizeOf(hit) };
@@ -216,7 +220,8 @@ class Search {
   }
 
   #excerptOf(decoded: DecodedRecord, part: Part): Excerpt | null {
-    const [excerpt, decoding] = [this.#needle.excerptOf(decoded.readable[part]), decoded[part]];
+    const excerpt = this.#needle.excerptOf(decoded.readable[part]);
+    const decoding = decoded[part];
     return excerpt !== null && decoding !== null && "problem" in decoding ? { ...excerpt, ...decoding } : excerpt;
   }
 
@@ -250,7 +255,8 @@ class Search {
 
   /** Keeps the first ROWS_MAX hits in result order. */
   async #matchRecords(records: Iterable<StoredRecord>, { from, to }: SearchRange, scan: Scan): Promise<void> {
-    const [needle, turn] = [this.#needle, this.#turn];
+    const needle = this.#needle;
+    const turn = this.#turn;
     for (const record of records) {
       if (turn.isOver) await turn.next();
       if (record.offset < from) continue;

@@ -23,7 +23,8 @@ export interface Contents {
   readonly sessions: Map<number, Session>;
 }
 
-const [SESSION, ZNODE] = [0, 1];
+const SESSION = 0;
+const ZNODE = 1;
 
 /** Captures the contents at the time of the call. */
 export function snapshotRecords({ sessions, tree }: Contents): Iterable<Uint8Array> {

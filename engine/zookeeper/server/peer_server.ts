@@ -105,7 +105,8 @@ class PeerConnection extends Connection {
     const own = new Uint8Array(bytes.subarray(start, end));
     const reader = new Reader(own, 0, own.length, REQUEST_BYTES_MAX);
     const { correlationId, requestApiKey, requestApiVersion: version } = decode(requestHeader, 1, own);
-    const [api, served] = [findApi(requestApiKey), this.#apis.find(({ request }) => request.apiKey === requestApiKey)];
+    const api = findApi(requestApiKey);
+    const served = this.#apis.find(({ request }) => request.apiKey === requestApiKey);
     if (api === undefined || served === undefined || !isSupported(api, version)) {
       throw new WireError("UNKNOWN_API", `API key ${requestApiKey} in version ${version} is not served here`);
     }

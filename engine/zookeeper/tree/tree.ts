@@ -125,7 +125,8 @@ export class Tree {
   /** All changes of `work` are undone, with their events, if it returns false. */
   atomically(work: () => boolean): boolean {
     assert(this.#undo === null, "atomic tree changes are nested");
-    const [dataBytes, eventCount] = [this.#dataBytes, this.events.length];
+    const dataBytes = this.#dataBytes;
+    const eventCount = this.events.length;
     const undo: (() => void)[] = (this.#undo = []);
     const isDone = work();
     this.#undo = null;

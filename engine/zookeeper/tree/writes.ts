@@ -126,7 +126,8 @@ function multi(changes: readonly Change[], context: WriteContext): ZkError {
   const { out, tree } = context;
   if (changes.some((each) => each.kind === "create" && !isKnown(each.flags))) return ZkError.MARSHALLING;
   const start = out.length;
-  let [doneCount, error] = [0, ZkError.OK as ZkError];
+  let doneCount = 0;
+  let error = ZkError.OK as ZkError;
   const isDone = tree.atomically(() =>
     changes.every((each) => {
       out.int(resultType(each)).bool(false).int(ZkError.OK);

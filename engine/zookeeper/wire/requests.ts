@@ -73,7 +73,9 @@ export type Read =
 
 export function readConnect(reader: JuteReader): ConnectRequest {
   reader.int(); // the protocol's version, which is always 0
-  const [lastZxidSeen, timeoutMs, sessionId] = [reader.long(), reader.int(), reader.long()];
+  const lastZxidSeen = reader.long();
+  const timeoutMs = reader.int();
+  const sessionId = reader.long();
   const password = reader.buffer() ?? new Uint8Array(0);
   return { lastZxidSeen, timeoutMs, sessionId, password, hasReadOnlyFlag: reader.at < reader.end };
 }
@@ -174,7 +176,9 @@ function readInMulti(op: number, reader: JuteReader): NodeRead | null {
 function readSeveral<Part>(reader: JuteReader, read: (op: number, reader: JuteReader) => Part | null): Part[] {
   const parts: Part[] = [];
   for (;;) {
-    const [op, isEnd] = [reader.int(), reader.bool(), reader.int()];
+    const op = reader.int();
+    const isEnd = reader.bool();
+    reader.int(); // an error code, which only responses use
     if (isEnd) return parts;
     const part = read(op, reader);
     if (part === null) throw new WireError("MALFORMED", `operation ${op} cannot be part of this multi`);

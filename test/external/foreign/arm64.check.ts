@@ -12,7 +12,8 @@ const MAIN = join(ROOT, "engine/cli/main.ts");
 setDefaultTimeout(TIMEOUT_MS);
 
 const base = mkdtempSync(join(tmpdir(), "millrace-arm64-"));
-const [bun, preload] = [join(base, "bun"), join(base, "preload.js")];
+const bun = join(base, "bun");
+const preload = join(base, "preload.js");
 
 beforeAll(async () => {
   const pack = ["npm", "pack", "--silent", "--prefer-offline", `@oven/bun-linux-aarch64@${dependencies.bun}`];

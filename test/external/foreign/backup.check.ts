@@ -14,7 +14,8 @@ import { Program } from "../../support/programs/process.ts";
 setDefaultTimeout(600_000);
 afterAll(() => Program.killAll());
 const path = newPaths();
-const [NO_KAFKA, NO_DEVICES] = [whyNoKafka(), whyNoLoopDevices()];
+const NO_KAFKA = whyNoKafka();
+const NO_DEVICES = whyNoLoopDevices();
 if (NO_KAFKA !== null) console.error(`skipped: Apache Kafka on a restored directory: ${NO_KAFKA}`);
 if (NO_DEVICES !== null) console.error(`skipped: backups on a full disk: ${NO_DEVICES}`);
 
@@ -30,7 +31,8 @@ async function commit(brokers: string[], value: string): Promise<void> {
 }
 
 test.skipIf(NO_KAFKA !== null)("Apache Kafka serves a restored directory, and writes on", async () => {
-  const [backups, dataDir] = [path(), path()];
+  const backups = path();
+  const dataDir = path();
   const properties = { "offsets.topic.num.partitions": "2", "transaction.state.log.num.partitions": "2" };
   await using node = await startNode(path(), { t: 1 }, properties);
   await commit(node.brokers, "committed");
@@ -151,7 +153,8 @@ async function killWhen(args: string[], isDue: () => boolean): Promise<void> {
 }
 
 test("kill -9 in the middle of either command", async () => {
-  const [backups, dir] = [path(), path()];
+  const backups = path();
+  const dir = path();
   await using node = await startNode(path(), { t: 1 });
   await outgrow(node, backups);
   const before = readdirSync(`${backups}/chunks`).length;
@@ -173,7 +176,9 @@ test("kill -9 in the middle of either command", async () => {
 test.skipIf(NO_DEVICES !== null)("a file system that is too small for either command", async () => {
   const device = LoopFileSystem.make("32M");
   try {
-    const [backups, dir, roomy] = [`${device.mountPoint}/backups`, `${device.mountPoint}/data`, path()];
+    const backups = `${device.mountPoint}/backups`;
+    const dir = `${device.mountPoint}/data`;
+    const roomy = path();
     await using node = await startNode(path(), { t: 1 });
     await outgrow(node, backups);
     expect(await refusal(printed(["backup", node.dir, backups, "--keep", "1"]))).toContain("the disk is full");
@@ -190,7 +195,8 @@ test("a cluster that is restored with older metadata than logs reuses no produce
   const nodes = new Nodes(["broker,controller", "broker,controller", "broker,controller"], {
     "broker.session.timeout.ms": "6000",
   });
-  const [brokers, backups] = [nodes.all.map(({ port }) => `127.0.0.1:${port}`), nodes.all.map(path)];
+  const brokers = nodes.all.map(({ port }) => `127.0.0.1:${port}`);
+  const backups = nodes.all.map(path);
   const topic = ["--bootstrap-server", brokers[0]!, "--topic", "t"];
   const inSync = () =>
     eventually(

@@ -134,7 +134,8 @@ async function expectSameReplicas({ node }: Host): Promise<void> {
 }
 
 async function checkCuts(hosts: readonly Host[], random: SeededRandom): Promise<void> {
-  const [first, followers] = [hosts[0]!, hosts.slice(1)];
+  const first = hosts[0]!;
+  const followers = hosts.slice(1);
   const { load, moreRecords } = await startUnderLoad(hosts, random, 2_000);
   for (let round = 0; round < ROUNDS; round++) {
     const running = load.run(first.node.port);
@@ -171,7 +172,8 @@ async function checkQuickRemovals(hosts: readonly Host[], random: SeededRandom):
   const { load, moreRecords } = await startUnderLoad(hosts, random, 200);
   for (let round = 0; round < ROUNDS; round++) {
     const sickId = random.between(2, 3);
-    const [sick, healthy] = [hosts[sickId - 1]!, hosts[4 - sickId]!];
+    const sick = hosts[sickId - 1]!;
+    const healthy = hosts[4 - sickId]!;
     const victims = [0, 3].includes(round % 4) ? [first] : [first, healthy];
     const running = load.run(first.node.port);
     await moreRecords(random.between(500, 3_000));

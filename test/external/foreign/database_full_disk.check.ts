@@ -12,7 +12,8 @@ const VALUE = new Uint8Array(1_000_000).fill(7);
 test.skipIf(whyNoLoopDevices() !== null).each(["open", "closed", "killed"])("while it is %s", async (state) => {
   const fileSystem = LoopFileSystem.make("220M");
   try {
-    const [first, copy] = [join(fileSystem.mountPoint, "data"), join(fileSystem.mountPoint, "copy")];
+    const first = join(fileSystem.mountPoint, "data");
+    const copy = join(fileSystem.mountPoint, "copy");
     const dir = state === "killed" ? copy : first;
     let db = await openDatabase(first);
     let outbox = await db.topic("outbox", { values: "bytes" });

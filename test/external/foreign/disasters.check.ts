@@ -22,7 +22,8 @@ afterEach(async () => {
 
 /** The first node is the active controller and leads the topic. */
 async function three(first = machine(), ...flags: string[]): Promise<[Machine, Machine, Machine]> {
-  const [second, third] = [machine(), machine()];
+  const second = machine();
+  const third = machine();
   await first.start(...flags);
   for (const node of [second, third]) await node.start(...first.join, ...flags);
   await first.says("topics --create --topic orders --replica-assignment 1:2:3 --config min.insync.replicas=2");
@@ -77,7 +78,9 @@ test(
 test(
   "a directory of another cluster is refused, and both stay as they are",
   async () => {
-    const [here, there, outsider] = [machine(), machine(), machine()];
+    const here = machine();
+    const there = machine();
+    const outsider = machine();
     await Promise.all([here.start(), there.start()]);
     await outsider.start(...there.join);
     await outsider.says("topics --create --topic orders --replica-assignment 2");

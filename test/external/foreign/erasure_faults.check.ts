@@ -117,7 +117,8 @@ async function check(hosts: readonly Host[], random: SeededRandom): Promise<void
     );
   let purgeMs = 300;
   for (let round = 0; round < ROUNDS; round++) {
-    const [missed, interrupted] = [`secret-${round}-missed`, `secret-${round}-interrupted`];
+    const missed = `secret-${round}-missed`;
+    const interrupted = `secret-${round}-interrupted`;
     for (const secret of [missed, interrupted]) await model.fill(secret);
 
     const away = hosts[random.between(0, 2)]!;
@@ -167,7 +168,8 @@ async function check(hosts: readonly Host[], random: SeededRandom): Promise<void
 async function onNewHosts(cutsPower: boolean): Promise<void> {
   const seed = seedFromEnvironment();
   console.error(`seed ${seed}`);
-  const [root, ports] = [mkdtempSync(join(tmpdir(), "millrace-erasure-")), freePorts(2 * IDS.length)];
+  const root = mkdtempSync(join(tmpdir(), "millrace-erasure-"));
+  const ports = freePorts(2 * IDS.length);
   const voters = IDS.map((id) => `${id}@127.0.0.1:${ports[id - 1]}`).join();
   const hosts = IDS.map((id): Host => {
     const machine = cutsPower ? new PowerCutMachine() : null;

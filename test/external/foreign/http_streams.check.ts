@@ -34,7 +34,8 @@ if (CHROMIUM === null) console.log("skipped: page: no chromium here");
 
 const numbers = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
 const ports = [freePort(), freePort(), freePort()];
-const [balancerPort, sitePort] = [freePort(), freePort()];
+const balancerPort = freePort();
+const sitePort = freePort();
 const originOf = (port: number): string => `http://127.0.0.1:${port}`;
 const flagsOf = (id: number) => [
   "--http-port",

@@ -37,7 +37,8 @@ test.skipIf(WHY_NOT !== null)(
   async () => {
     const seed = seedFromEnvironment();
     console.error(`seed ${seed}`);
-    const [random, machine] = [new SeededRandom(seed), new PowerCutMachine()];
+    const random = new SeededRandom(seed);
+    const machine = new PowerCutMachine();
     const node = new Service(`${machine.mountPoint}/data`);
     try {
       await node.serve(2, "--create-topics", `events:${PARTITIONS}:1`);

@@ -73,7 +73,9 @@ test.skipIf(!HAS_BOTH)("the archive has a library for each processor, which asks
     .filter((name) => name.endsWith(".so"))
     .sort()
     .map((name) => readFileSync(join(folder, name)));
-  const [MACHINE_AT, ARM64, X64] = [18, 183, 62];
+  const MACHINE_AT = 18;
+  const ARM64 = 183;
+  const X64 = 62;
   expect(libraries.map((bytes) => bytes.readUInt16LE(MACHINE_AT))).toEqual([ARM64, X64]);
   for (const bytes of libraries)
     expect(bytes.toString("latin1").match(/libc\.|GLIBC|ld-linux|__aarch64_\w+/)?.[0]).toBeUndefined();
@@ -89,7 +91,8 @@ test("the executable names the commit that its build was given", async () => {
 });
 
 test("one file: every codec, in and out and packed anew by the broker; metrics; the image's health check", async () => {
-  const [port, metricsPort] = [freePort(), freePort()];
+  const port = freePort();
+  const metricsPort = freePort();
   const node = await serve("--dir", "one", "--port", port, "--metrics-port", metricsPort);
   if (HAS_COMPILER) expect(node.output).toContain(" native=cc ");
   const codecs = ["gzip", "snappy", "lz4", "zstd"];
@@ -146,7 +149,8 @@ test("one file: certificates, TLS and a password", async () => {
 });
 
 test("one file: three nodes, of which one is the active controller", async () => {
-  const [ports, metricsPorts] = [freePorts(3), freePorts(3)];
+  const ports = freePorts(3);
+  const metricsPorts = freePorts(3);
   for (const [index, port] of ports.entries()) {
     const joins = index === 0 ? [] : ["--join", `127.0.0.1:${ports[0]}`];
     await serve(

@@ -64,7 +64,9 @@ interface Dashboard {
 }
 
 const root = mkdtempSync(join(tmpdir(), "millrace-prometheus-"));
-const [port, metricsPort, prometheusPort] = [freePort(), freePort(), freePort()];
+const port = freePort();
+const metricsPort = freePort();
+const prometheusPort = freePort();
 /** A second cluster, of one machine with two brokers. It has a Prometheus of its own. */
 const machinePrometheusPort = freePort();
 const kafka = new Kafka({ brokers: [`127.0.0.1:${port}`], logLevel: logLevel.NOTHING, connectionTimeout: 60_000 });
@@ -135,8 +137,11 @@ async function startPrometheus(ownPort: number, scrapedPort: number): Promise<vo
 }
 
 async function startMachine(): Promise<void> {
-  const [first, second, scrapedPort] = [freePort(), freePort(), freePort()];
-  const [low, step] = [Math.min(first, second), Math.abs(second - first)];
+  const first = freePort();
+  const second = freePort();
+  const scrapedPort = freePort();
+  const low = Math.min(first, second);
+  const step = Math.abs(second - first);
   const flags = `--brokers 2 --port ${low} --set machine.port.step=${step} --metrics-port ${scrapedPort}`.split(" ");
   const command = [process.execPath, MAIN, "serve", "--dir", join(root, "machine"), ...flags];
   await Program.start(command).waitFor(/^millrace ready/m, 120_000);
@@ -231,7 +236,8 @@ describe.skipIf(!HAS_PROMETHEUS)("Prometheus", () => {
 
   test("has every scrape, and in each as many records as the producer counted by then", async () => {
     const counted = await samplesOf(MESSAGES_IN);
-    const [up, tookSeconds] = [await samplesOf("up"), await samplesOf("scrape_duration_seconds")];
+    const up = await samplesOf("up");
+    const tookSeconds = await samplesOf("scrape_duration_seconds");
     expect(new Set(up.values())).toEqual(new Set([1]));
     expect([...counted.keys()]).toEqual([...up.keys()].slice(0, counted.size));
     expect(counted.size).toBeGreaterThanOrEqual(SECONDS / SCRAPE_SECONDS);

@@ -111,7 +111,8 @@ async function play(servers: Servers): Promise<void> {
     if (faults.length === 0) faults = [...CYCLE];
     const fault = faults.splice(chance.below(faults.length), 1)[0]!;
     await crew.untilReady();
-    const [before, count] = [Math.floor(((round - 1) * JOBS) / ROUNDS), Math.floor((round * JOBS) / ROUNDS)];
+    const before = Math.floor(((round - 1) * JOBS) / ROUNDS);
+    const count = Math.floor((round * JOBS) / ROUNDS);
     const wanted = (count - before) * (0.05 + 0.35 * chance.next());
     const from = journal.update().runs.length;
     crew.addUpTo(count);

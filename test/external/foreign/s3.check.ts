@@ -108,7 +108,8 @@ describe.skipIf(WHY_NOT !== null)("SeaweedFS", () => {
   );
 
   test("takes incremental backups, one at a time, and gives them back", async () => {
-    const [broker, target] = [await serve("plain"), "s3://logs/backups/one"];
+    const broker = await serve("plain");
+    const target = "s3://logs/backups/one";
     const topic = new TieredTopic(broker);
     const backUp = async (...flags: string[]) => {
       const { code, stderr, stdout } = await command("backup", "plain", target, "--json", ...flags);

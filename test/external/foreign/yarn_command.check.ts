@@ -20,7 +20,8 @@ afterAll(async () => {
 test(
   "yarn millrace prints its version, and finds the packages of its codecs",
   async () => {
-    const [tools, cwd] = [join(base, "tools"), join(base, "project")];
+    const tools = join(base, "tools");
+    const cwd = join(base, "project");
     for (const folder of [tools, cwd]) {
       mkdirSync(folder);
       writeManifest(folder);

@@ -22,7 +22,8 @@ afterAll(() => rmSync(root, { recursive: true }));
 
 /** Returns the host that the node advertises and persists after it starts on the wildcard address. */
 async function hostAfterStart(remembered: string, controller: string, advertised?: string): Promise<string> {
-  const [dir, [port]] = [mkdtempSync(join(root, "node-")), freePorts(1)];
+  const dir = mkdtempSync(join(root, "node-"));
+  const [port] = freePorts(1);
   ensureFormatted([dir], { clusterId: null, nodeId: 2 });
   writeMemberState(systemDisk({ readOnly: false }), dir, {
     address: { host: remembered, port: port! },

@@ -25,7 +25,8 @@ test.each([
       readdirSync(dir).forEach((name) => name.startsWith(".") || rmSync(join(dir, name), { recursive: true })),
   ],
 ])("after the removal of %s, opens and appends fail until the log is closed", async (_, remove) => {
-  const [dir, { logger }] = [newFolder(), recorder()];
+  const dir = newFolder();
+  const { logger } = recorder();
   const first = await openLog({ dir, topic: "t", logger });
   await append(first, "old");
   remove(dir);
@@ -38,7 +39,8 @@ test.each([
 });
 
 test("a removal is noticed without another open", async () => {
-  const [dir, { logger, warnings }] = [newFolder(), recorder()];
+  const dir = newFolder();
+  const { logger, warnings } = recorder();
   await using log = await openLog({ dir, topic: "t", logger });
   await append(log, "old");
   rmSync(dir, { recursive: true });
@@ -63,7 +65,9 @@ test.each(["read", "readMany", "readBatches"] as const)(
   async (method) => {
     const log = await openLog({ dir: newFolder(), topic: "t", flush: "os" });
     for (let batch = 0; batch < 2; batch++) await log.append(Array.from({ length: 600 }, () => ({ value: "x" })));
-    const [early, withinRun, complete] = [log[method]({ maxBytes: 1 }), log[method](), log[method]({ from: 1_199 })];
+    const early = log[method]({ maxBytes: 1 });
+    const withinRun = log[method]();
+    const complete = log[method]({ from: 1_199 });
     for (const reader of [early, withinRun, complete]) await reader.next();
     await log.close();
     for (const reader of [early, withinRun])

@@ -25,7 +25,8 @@ test.each([
   ["reset", "ECONNRESET"],
   ["close", "FIN"],
 ] as const)("after %s() the peer sees %s", async (how, expected) => {
-  const [accepted, ended] = [Promise.withResolvers<void>(), Promise.withResolvers<unknown>()];
+  const accepted = Promise.withResolvers<void>();
+  const ended = Promise.withResolvers<unknown>();
   const server = createServer((socket) => {
     socket
       .on("error", ({ code }: NodeJS.ErrnoException) => ended.resolve(code))

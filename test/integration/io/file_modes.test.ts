@@ -31,7 +31,8 @@ function expectPrivateBelow(dir: string): void {
 }
 
 test.each([false, true])("a disk's files and directories (on I/O threads: %p)", async (hasThreads) => {
-  const [dir, disk] = [mountPoint(), systemDisk({ readOnly: false })];
+  const dir = mountPoint();
+  const disk = systemDisk({ readOnly: false });
   if (hasThreads) disk.useThreads(() => 1);
   await disk.makeDirectorySoon(`${dir}/folder`);
   await disk.replaceFileLater(`${dir}/replaced`, new Uint8Array(1));
@@ -44,7 +45,9 @@ test.each([false, true])("a disk's files and directories (on I/O threads: %p)", 
 });
 
 test("a database, its backup and its restored copy, in directories that keep their mode", async () => {
-  const [dir, backups, copy] = [mountPoint(), mountPoint(), mountPoint()];
+  const dir = mountPoint();
+  const backups = mountPoint();
+  const copy = mountPoint();
   {
     await using db = await openDatabase(dir);
     await (await db.topic("t")).append({ value: "secret" });
@@ -59,7 +62,8 @@ test("a database, its backup and its restored copy, in directories that keep the
 });
 
 test("a formatted directory", async () => {
-  const [dir, file] = [mountPoint(), path()];
+  const dir = mountPoint();
+  const file = path();
   writeFileSync(file, `node.id=1\nlog.dirs=${dir}/parent/data\nlisteners=PLAINTEXT://127.0.0.1:0\n`);
   const { flags, positionals } = parseCommand(formatCommand, ["--cluster-id", "c", "--config", file]);
   expect(await formatCommand.run(flags, positionals, SILENT)).toBe(0);

@@ -43,7 +43,8 @@ async function world(first: (request: Request) => Response, certificate?: string
     fetch: (request) => (provider.asked++, provider.answer(request)),
   });
   servers.push(server);
-  const [clock, problems] = [new ManualClock(), [] as string[]];
+  const clock = new ManualClock();
+  const problems = [] as string[];
   const tls = readTlsSettings((name) => trust[name] ?? null, []);
   const keys = keysAt(new URL("/keys", server.url), {
     clock,

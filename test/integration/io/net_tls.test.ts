@@ -253,7 +253,8 @@ describe.each(WAYS)("%s", (title, mode, build) => {
   });
 
   test("while the key's folder cannot be read the old key stays, and a renewed trust store is picked up", async () => {
-    const [keys, trust] = [join(folder, "keys"), join(folder, "trust.pem")];
+    const keys = join(folder, "keys");
+    const trust = join(folder, "trust.pem");
     mkdirSync(keys);
     copyFileSync(certificatePath("server"), join(keys, "own.pem"));
     copyFileSync(certificatePath("authority"), trust);

@@ -21,8 +21,10 @@ function issue(commonName: string, authority: Identity | null, host = "node", in
   return makeIdentity({ commonName, authority, hosts, days, nowMs: Date.now() + inDays * DAY_MS });
 }
 
-const [oldCa, newCa] = [await issue("old CA", null), await issue("new CA", null)];
-const [first, next] = [await issue("first", oldCa), await issue("next", newCa)];
+const oldCa = await issue("old CA", null);
+const newCa = await issue("new CA", null);
+const first = await issue("first", oldCa);
+const next = await issue("next", newCa);
 
 function settingsOf({ certificate, key }: Identity, ...trusted: Identity[]): TlsSettings {
   return {
@@ -46,7 +48,8 @@ test.each([
   ["expired at", () => issue("new", oldCa, "node", -40)],
   ["not valid before", () => issue("new", oldCa, "node", 10)],
 ])("a certificate is refused: %s", async (fault, make) => {
-  const [identity, settings] = [started(), settingsOf(await make(), oldCa)];
+  const identity = started();
+  const settings = settingsOf(await make(), oldCa);
   expect(identity.faultOfChange(settings, DEMANDS)).toContain(fault);
   identity.use(settings);
   expect([identity.expiry!.subject, identity.refusal]).toEqual(["CN=first", expect.stringContaining(fault)]);

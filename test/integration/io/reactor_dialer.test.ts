@@ -43,7 +43,8 @@ describe("a receiver of frames", () => {
   });
 
   test("keeps a long frame in one piece, and what is before it apart", () => {
-    const [short, long] = [frameOf(10, 1), frameOf(LONG, 2)];
+    const short = frameOf(10, 1);
+    const long = frameOf(LONG, 2);
     const stream = joined([short, long]);
     const handedOn: Uint8Array[] = [];
     const receiver = new FrameReceiver((bytes) => handedOn.push(bytes));
@@ -65,7 +66,8 @@ describe("a receiver of frames", () => {
       expect(Buffer.compare(handedOn.at(-1)!, frame)).toBe(0);
       return handedOn.at(-1)!;
     };
-    const [first, second] = [receive(LONG), receive(LONG)];
+    const first = receive(LONG);
+    const second = receive(LONG);
     receiver.giveBack(second.subarray(10));
     receive(LONG - 1);
     receiver.giveBack(first);

@@ -271,7 +271,8 @@ describe.skipIf(Bun.which("openssl") === null || native.newReactorCalls()?.tls =
     test.each(["-tls1_2", "-tls1_3"])(
       "%s: a session resumes until its certificate expires, and not after a refusal",
       async (version) => {
-        const [good, weak] = [join(root, `good-${mode}${version}`), join(root, `weak-${mode}${version}`)];
+        const good = join(root, `good-${mode}${version}`);
+        const weak = join(root, `weak-${mode}${version}`);
         await visit(required, version, ...showing("by_i_ok"), "-sess_out", good);
         const resumed = await visit(required, version, "-sess_in", good);
         expect([resumed.includes("Reused,"), resumed.includes(SERVED)]).toEqual([true, true]);

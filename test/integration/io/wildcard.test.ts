@@ -25,7 +25,8 @@ const reaches = (host: string) =>
 
 /** Records the addresses that the broker tries to bind, and binds loopback instead. */
 function binding(hasIpv6: boolean): string[] {
-  const [listen, asked] = [Bun.listen, [] as string[]];
+  const listen = Bun.listen;
+  const asked = [] as string[];
   spyOn(Bun, "listen").mockImplementation(((options: Bun.TCPSocketListenOptions) => {
     asked.push(options.hostname);
     if (options.hostname.includes(":") && !hasIpv6) throw Object.assign(new Error("no IPv6"), { code: "EAFNOSUPPORT" });
@@ -35,7 +36,8 @@ function binding(hasIpv6: boolean): string[] {
 }
 
 test("0.0.0.0 binds both families, and the start says so", async () => {
-  const [asked, lines] = [binding(true), [] as string[]];
+  const asked = binding(true);
+  const lines = [] as string[];
   const logger = { debug() {}, info: (line: string) => void lines.push(line), warn() {}, error() {} };
   running = await startTestBroker({ logger, properties: { listeners: "PLAINTEXT://0.0.0.0:0" } });
   expect(asked).toEqual(["::"]);
@@ -44,7 +46,8 @@ test("0.0.0.0 binds both families, and the start says so", async () => {
 
 test("0.0.0.0 binds both families for an HTTP port too", async () => {
   running = await startTestBroker();
-  const [asked, respond] = [binding(true), () => ({ status: "200 OK", headers: {}, body: "" })];
+  const asked = binding(true);
+  const respond = () => ({ status: "200 OK", headers: {}, body: "" });
   const limits = { headBytesMax: 1_024, bodyBytesMax: 0, connectionsMax: 1 };
   serveHttp(newNet(), { ...limits, host: "0.0.0.0", port: 0, respond }).stop();
   expect(asked).toEqual(["::"]);

@@ -62,7 +62,8 @@ test("clients without a login are refused before their body, and evict no client
     "listener.name.sasl_plaintext.plain.sasl.jaas.config": login,
   };
   const { registryUrl } = cleanUp.use(await startBroker({ dir, registryPort: 0, properties }));
-  const [user, anonymous] = [await dial(registryUrl), await dial(registryUrl)];
+  const user = await dial(registryUrl);
+  const anonymous = await dial(registryUrl);
   const body = JSON.stringify({ schema: '"int"' });
   user.socket.write(post(body.length, `Authorization: Basic ${btoa("app:secret")}\r\nExpect: 100-continue\r\n`));
   anonymous.socket.write(post(4_000_000));

@@ -72,7 +72,8 @@ describe("with SASL and ACLs", () => {
   });
 
   test("a subject has its own ACLs and those of its topic, and a denial wins", async () => {
-    const [admin, alice] = [as("node", "n"), as("alice", "wonder land")];
+    const admin = as("node", "n");
+    const alice = as("alice", "wonder land");
     const secret = await admin.register("secret", avroRecord("Secret"));
     await admin.register("shared.avsc", avroRecord("Shared"));
     await acl("--allow-principal", "User:alice", "--producer", "--topic", "orders");

@@ -126,7 +126,8 @@ test("once its missing reference is registered, an id with a collapsed map entry
 
 test("clients of schemas that Karapace has reordered or spelled out keep their ids", async () => {
   const proto = (body: string) => `syntax = "proto3";\npackage p;\n\nmessage M {\n  ${body}\n}\n`;
-  const [json, protobuf] = [{ schemaType: "JSON" }, { schemaType: "PROTOBUF" }];
+  const json = { schemaType: "JSON" };
+  const protobuf = { schemaType: "PROTOBUF" };
   await append([
     stored("json", 1, 1, '{"properties":{"a":{"type":"string"},"b":{}},"type":"object"}', json),
     stored("json", 2, 2, '{"properties":{"b":{}},"type":"object"}', json),
@@ -153,7 +154,8 @@ test("after its directory was removed, the registry assigns no id until it is ba
     await using broker = await start();
     await new Rest(broker.registryUrl!).register("s", '"int"');
   }
-  const [folder, aside] = [join(dir, "_schemas-0"), `${dir}-aside`];
+  const folder = join(dir, "_schemas-0");
+  const aside = `${dir}-aside`;
   renameSync(folder, aside);
   for (let round = 0; round < 2; round++) {
     await using broker = await start();
@@ -273,7 +275,8 @@ async function registerIn(name: string, ...types: string[]): Promise<number[]> {
 }
 
 test.each([0, 1])("no restore of a backup with %d schemas assigns an id again", async (count) => {
-  const [backups, saved] = [join(dir, "backups"), ["int"].slice(0, count)];
+  const backups = join(dir, "backups");
+  const saved = ["int"].slice(0, count);
   const used = await registerIn("original", ...saved);
   await printed(["backup", join(dir, "original"), backups]);
   used.push(...(await registerIn("original", "long")));

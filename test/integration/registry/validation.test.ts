@@ -54,7 +54,8 @@ const outcomeOf = (topic: string, messages: Message[], compression = Compression
   );
 
 test("one bad record refuses its batch, on either broker and also when compressed", async () => {
-  const [id, foreign] = [await rest.register("values-value", '"int"'), await rest.register("other-value", '"long"')];
+  const id = await rest.register("values-value", '"int"');
+  const foreign = await rest.register("other-value", '"long"');
   for (const partition of [0, 1]) {
     for (const compression of [CompressionTypes.None, CompressionTypes.GZIP]) {
       const send = (value: Buffer | string | null) =>

@@ -44,7 +44,8 @@ test.skipIf(!native.capabilities.threads)(
 test.skipIf(!native.capabilities.threads)(
   "after kill -9, a backup and a read-only log have every acknowledged record",
   async () => {
-    const [killed, backups] = [path(), path()];
+    const killed = path();
+    const backups = path();
     await using node = await startNode(path(), TOPICS);
     await hold(node);
     cpSync(node.dir, killed, { recursive: true });
@@ -64,10 +65,8 @@ test.skipIf(!native.capabilities.threads)(
 test.skipIf(!native.capabilities.threads)(
   "a partition that was moved away from its journal stops the start until it is back",
   async () => {
-    const [dirs, killed] = [
-      [path(), path()],
-      [path(), path()],
-    ];
+    const dirs = [path(), path()];
+    const killed = [path(), path()];
     await using node = await startNode(dirs, TOPICS);
     await hold(node);
     dirs.forEach((dir, at) => cpSync(dir, killed[at]!, { recursive: true }));

@@ -79,7 +79,8 @@ function compare(meanwhile?: () => Promise<void>): Promise<PartitionComparison> 
     if (request.to > 0) await (running ??= meanwhile?.());
     return digestsOf(nodes[broker - 1]!, request);
   };
-  const [replicas, { topicId }] = [nodes.map((_, index) => index + 1), nodes[0]!.partition("t")];
+  const replicas = nodes.map((_, index) => index + 1);
+  const { topicId } = nodes[0]!.partition("t");
   return comparePartition({ topic: "t", topicId, partition: 0, replicas, isr: [1] }, client, clock, () => {});
 }
 
@@ -107,7 +108,9 @@ test("each way of differing is named, with its offsets and the replicas that agr
 
 test("segment boundaries, log starts and deletions during the comparison are no difference", async () => {
   const all = [batchAt(0, ["a=1", "b=1", "c=1"]), ...batches("d=1 e=1 f=1", 3)];
-  const [rolled, trimmed, overtaken] = [await replica(all.slice(0, 2)), await replica(all), await replica(all)];
+  const rolled = await replica(all.slice(0, 2));
+  const trimmed = await replica(all);
+  const overtaken = await replica(all);
   await rolled.partition("t").log.roll();
   await append(rolled, all.slice(2));
   trimmed.partition("t").deleteRecordsBefore(1 as Offset);
@@ -239,7 +242,8 @@ test("invalid requests are refused, and digests need Describe on the cluster and
 
 test("digests are the same in every release", async () => {
   const node = await replica(batches("a=1"));
-  const [page, perRecord] = [await digestsOf(node, {}), await digestsOf(node, { perRecord: true })] as Digests[];
+  const page = (await digestsOf(node, {})) as Digests;
+  const perRecord = (await digestsOf(node, { perRecord: true })) as Digests;
   expect([page!.digest, perRecord!.records[0]!.digest, perRecord!.records[0]!.keyDigest]).toEqual([
     1353872345961775, 3710799247538096, 4059822859348324,
   ]);

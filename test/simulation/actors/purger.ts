@@ -132,7 +132,8 @@ export class Purger {
       this.#history.transactions.flatMap(({ outcome, values }) => values.map((v) => [v, outcome])),
     );
     for (let index = 0; index < this.#count; index++) {
-      const [written, deleted] = [outcomes.get(`k${index}`) ?? "aborted", outcomes.get(`-k${index}`) ?? "aborted"];
+      const written = outcomes.get(`k${index}`) ?? "aborted";
+      const deleted = outcomes.get(`-k${index}`) ?? "aborted";
       const isThere = views[0]!.includes(`k${index}`);
       if (isThere ? written === "aborted" || deleted === "committed" : written === "committed" && deleted === "aborted")
         throw new Violation(

@@ -20,7 +20,9 @@ const NEVER = 1e9;
 /** Starts an active controller with two unfenced brokers. */
 function active(idleMs = 0) {
   const quorum = new Quorum().start();
-  const [{ world }, leader, clock] = [quorum, quorum.leader(), new ManualClock()];
+  const { world } = quorum;
+  const leader = quorum.leader();
+  const clock = new ManualClock();
   const metadata = leader.led!;
   world.wait(metadata.append([featureLevelRecord("metadata.version", 30)]));
   const controller = new Controller({

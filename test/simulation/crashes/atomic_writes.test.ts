@@ -33,7 +33,8 @@ interface Progress {
 
 /** Write `id` appends two records to `left` and one to `right`, and moves the position past input `id`. */
 async function writerOf(db: Database, config = {}): Promise<(id: number) => Promise<unknown>> {
-  const [left, right] = [await db.topic("left", { config }), await db.topic("right")];
+  const left = await db.topic("left", { config });
+  const right = await db.topic("right");
   const position = await (await db.topic("input")).position("worker");
   return (id) => {
     const record = { key: String(id), value: PADDING };
@@ -71,7 +72,8 @@ async function run(
 async function wholeWrites(db: Database, when: string): Promise<number[]> {
   const idsIn = async (name: string): Promise<number[]> =>
     Array.fromAsync((await db.topic(name)).read(), ({ key, value }) => (value === PADDING ? Number(key) : NaN));
-  const [left, right] = [await idsIn("left"), await idsIn("right")];
+  const left = await idsIn("left");
+  const right = await idsIn("right");
   const { offsets } = await (await db.topic("input")).position("worker");
   expect({ left, offsets }, when).toEqual({
     left: right.flatMap((id) => [id, id]),
@@ -170,7 +172,8 @@ describe.each(Object.entries(COMMITTERS))("committed by the %s", (committer, con
     await withDatabase(disk, async (db, clock) => {
       const input = await db.topic("input");
       const records = await input.append(WRITES.map((value) => ({ value })));
-      const [write, other] = [await writerOf(db, config), await input.position("other")];
+      const write = await writerOf(db, config);
+      const other = await input.position("other");
       let isDone = false;
       disk.holdSyncs = true;
       const writes = Promise.all([write(0).then(() => write(1)), other.save(records)]);

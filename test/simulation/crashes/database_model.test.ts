@@ -132,10 +132,8 @@ async function live(disk: SimulatedDisk, model: Model, chance: Chance): Promise<
     const topics = await topicsOf(db);
     await verify(topics, model, chance);
     if (chance.is(0.3)) disk.useThreads();
-    const [cutAt, fullAt] = [
-      disk.points + chance.below(500),
-      chance.is(0.3) ? disk.points + chance.below(200) : Infinity,
-    ];
+    const cutAt = disk.points + chance.below(500);
+    const fullAt = chance.is(0.3) ? disk.points + chance.below(200) : Infinity;
     disk.plan = ({ index, kind, path }) => {
       if (index === cutAt) cut = [crash(disk, chance), structuredClone(model)];
       for (const pattern of PATHS) if (path.match(pattern) !== null) reached.add(pattern);

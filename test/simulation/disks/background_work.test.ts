@@ -80,7 +80,9 @@ test("compaction writes its output back in steps", () => {
   for (let key = 0; key < RECORDS; key++)
     harness.produce("t", { key: Uint8Array.of(key), value: VALUE, timestamp: harness.node(1).store!.clock.wallMs() });
   exhaust(harness.logAt(1, "t"));
-  let [dirtyWrites, mostWrites, writes] = [0, 0, 0];
+  let dirtyWrites = 0;
+  let mostWrites = 0;
+  let writes = 0;
   harness.node(1).disk.plan = ({ kind, path }) => {
     if (!path.endsWith(".log.cleaned")) return "go";
     dirtyWrites = kind === "write" ? dirtyWrites + 1 : 0;

@@ -5,7 +5,8 @@ import { ClusterHarness } from "../cluster_harness.ts";
 
 test("a replica whose partition cannot be opened checkpoints no more than it knew to be committed", () => {
   const harness = new ClusterHarness(1, 2);
-  const [leader, follower] = [harness.node(1), harness.node(2)];
+  const leader = harness.node(1);
+  const follower = harness.node(2);
   harness.createTopic("t", [[1, 2]], { "min.insync.replicas": "2" });
   harness.produce("t", "committed");
   follower.kill();

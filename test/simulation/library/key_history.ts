@@ -50,14 +50,16 @@ export class KeyHistory {
   }
 
   begin(keys: readonly string[], conditions: Write["conditions"]): Write {
-    const [id, calledAt] = [this.writes.length, this.now()];
+    const id = this.writes.length;
+    const calledAt = this.now();
     this.writes.push({ id, keys, conditions, calledAt, returnedAt: Infinity, outcome: "unknown" });
     return this.writes[id]!;
   }
 
   /** `log` has each partition's records in order. Throws Violation. */
   check(log: readonly Version[]): void {
-    const [byKey, byWrite] = [Map.groupBy(log, ({ key }) => key), Map.groupBy(log, ({ write }) => write)];
+    const byKey = Map.groupBy(log, ({ key }) => key);
+    const byWrite = Map.groupBy(log, ({ write }) => write);
     const versionsOf = (key: string): readonly Version[] => byKey.get(key) ?? [];
     for (const write of this.writes) checkOutcome(write, byWrite.get(write.id) ?? []);
     // From this moment on, every operation must see all parts of the write.
@@ -89,7 +91,8 @@ export class KeyHistory {
   /** The versions that the client has had in its hands. */
   #seenBy({ all, key, last, returnedAt, what, write }: Sight, versions: readonly Version[]): readonly Version[] {
     const upToLast = versions.filter(({ offset }) => offset <= (last ?? -1));
-    const [found, offsets] = [upToLast.at(-1), upToLast.map(({ offset }) => offset)];
+    const found = upToLast.at(-1);
+    const offsets = upToLast.map(({ offset }) => offset);
     if ((found?.offset ?? null) !== last || (write !== undefined && write !== found?.write))
       throw new Violation(`${what} has ${key} at ${last}, which the log does not have`);
     if (found !== undefined && this.writes[found.write]!.calledAt > returnedAt)

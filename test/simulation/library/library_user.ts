@@ -64,7 +64,8 @@ export class LibraryUser {
     return this.#call(`get ${key}`, async () => {
       const calledAt = history.now();
       const record = await this.#ledger.get(key);
-      const [last, write] = [record?.offset ?? null, record?.value.write];
+      const last = record?.offset ?? null;
+      const write = record?.value.write;
       history.sights.push({ what: `a get of ${name}`, key, calledAt, returnedAt: history.now(), last, write });
       return last;
     });
@@ -144,7 +145,8 @@ export class LibraryUser {
     const { history } = this.#options;
     for (const key of keys) {
       const own = records.filter((record) => record.key === key);
-      const [all, write] = [own.map(({ offset }) => offset), own.at(-1)?.value.write];
+      const all = own.map(({ offset }) => offset);
+      const write = own.at(-1)?.value.write;
       history.sights.push({ what, key, calledAt, returnedAt: history.now(), last: all.at(-1) ?? null, write, all });
     }
   }

@@ -126,7 +126,8 @@ export class ScenarioLibrary {
     working: Promise<unknown>,
   ): Promise<void> {
     const { caller } = this.#options;
-    const [stop, begin] = [new AbortController(), "key" in filter ? filter.key : filter.prefix];
+    const stop = new AbortController();
+    const begin = "key" in filter ? filter.key : filter.prefix;
     let records: TopicRecord<Entry>[] = [];
     const follow = async (): Promise<void> => {
       for (; !stop.signal.aborted; await caller.pause())

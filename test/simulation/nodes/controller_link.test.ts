@@ -42,7 +42,8 @@ test("a DeleteTopics that timed out is not sent when a controller returns", () =
 test("a topic whose auto-creation timed out is created by the next request", () => {
   const harness = new WholeHarness({ brokers: 1, controllers: 1, isApart: true });
   const { cluster, world } = harness;
-  const [controller, store] = [cluster.controllers[0]!, cluster.nodes[0]!.store!];
+  const controller = cluster.controllers[0]!;
+  const store = cluster.nodes[0]!.store!;
   world.wait(controller.stop());
   expect(world.wait(store.ensureTopic("t")).errorCode).toBe(ErrorCode.LEADER_NOT_AVAILABLE);
   world.wait(controller.start());

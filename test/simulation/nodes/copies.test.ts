@@ -150,7 +150,8 @@ test(
   "a broker keeps its place while the controller changes",
   () => {
     const original = new Original({ isApart: true });
-    const [{ cluster, world }, node] = [original, original.cluster.nodes[1]!];
+    const { cluster, world } = original;
+    const node = original.cluster.nodes[1]!;
     const { incarnationId } = cluster.image.brokers.get(2)!;
     void original.copyOf(node).start();
     for (let round = 0; round < 8; round++) {
@@ -189,7 +190,8 @@ test.each(["kill", "power loss"])(
   (how) => {
     const properties = { "broker.session.timeout.ms": "30000", "flush.mode": "os" };
     const original = new Original({ isApart: true, properties });
-    const [{ world }, node] = [original, original.cluster.nodes[1]!];
+    const { world } = original;
+    const node = original.cluster.nodes[1]!;
     if (how === "kill") node.kill();
     else node.powerOff({ is: () => true, one: () => true } as never);
     node.powerOn();
@@ -228,7 +230,8 @@ test(
     const root = path();
     const original = new Original({ properties: { ...TIERING, "rsm.config.storage.root": root } }, TIERED);
     const { cluster, world } = original;
-    const [node, backups] = [cluster.nodes[1]!, path()];
+    const node = cluster.nodes[1]!;
+    const backups = path();
     const backUp = (of: WholeNode) => command("backup", exportFiles(of, path()), backups, "--keep", 1);
     const old = original.copyOf(node);
     original.restart(node);
@@ -270,7 +273,8 @@ describe("the only controller returns from an old copy", () => {
     const gaveUp = (_: WholeNode, { message }: Error) => exits.push(message);
     // The invariants of a quorum do not survive the loss of its only log.
     const original = new Original({ isApart: true, controllers: 1, gaveUp, failed() {} });
-    const [controller, broker] = [original.cluster.controllers[0]!, original.cluster.nodes[1]!];
+    const controller = original.cluster.controllers[0]!;
+    const broker = original.cluster.nodes[1]!;
     const copy = original.copyOf(controller);
     const rewind = () => {
       controller.kill();
@@ -309,7 +313,8 @@ describe("the only controller returns from an old copy", () => {
     () => {
       const { acceptHistory, broker, epoch, original, rewind } = rewound();
       for (let round = 0; round < 2; round++) {
-        const [usedId, usedEpoch] = [original.producerIdAt(broker), epoch()];
+        const usedId = original.producerIdAt(broker);
+        const usedEpoch = epoch();
         for (const node of original.cluster.nodes) node.kill();
         rewind();
         acceptHistory();

@@ -42,7 +42,8 @@ test.each([true, false])("it finds the successor of that controller (dynamic vot
 
 test.each([true, false])("it restarts while that controller is down (dynamic voters: %p)", (isDynamic) => {
   const harness = started(isDynamic);
-  const [broker, dead] = [harness.cluster.nodes[0]!, harness.cluster.active!];
+  const broker = harness.cluster.nodes[0]!;
+  const dead = harness.cluster.active!;
   broker.kill();
   dead.kill();
   void broker.start();

@@ -29,7 +29,8 @@ test("a broker compares both IDs with its own, and a controller only checks that
     });
   };
   const common = ["NONE", "NONE", "INVALID_REQUEST", "INVALID_REQUEST"];
-  const [broker, controller] = [cluster.nodes[0]!, cluster.active!];
+  const broker = cluster.nodes[0]!;
+  const controller = cluster.active!;
   expect(codesOf(broker.hosts[0]!, 9092, broker.id)).toEqual([
     ...common,
     "REBOOTSTRAP_REQUIRED",

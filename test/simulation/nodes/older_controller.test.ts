@@ -6,7 +6,8 @@ import { alterPartitionReassignmentsRequest } from "../../../engine/core/wire/ap
 import { addRaftVoterRequest } from "../../../engine/core/wire/api/80_add_raft_voter.ts";
 import { WholeHarness } from "../whole_harness.ts";
 
-const [REASSIGN, ADD_VOTER] = [alterPartitionReassignmentsRequest, addRaftVoterRequest];
+const REASSIGN = alterPartitionReassignmentsRequest;
+const ADD_VOTER = addRaftVoterRequest;
 
 test("beside our own controller every API is offered in all its versions", () => {
   const { serverVersions } = new WholeHarness({ brokers: 1, controllers: 1 }).world.connect("n1");

@@ -110,7 +110,8 @@ test("a follower that catches up has each fetched batch verified on a thread, an
     const partitionData = PARTITIONS.map((index) => ({ index, records: makeBatch([sent[index]![at]!]) }));
     expect(harness.world.wait(send([{ name: "t", partitionData }]))).toEqual([0, 0, 0]);
   }
-  let [copies, scans] = [0, 0];
+  let copies = 0;
+  let scans = 0;
   using _ = watchProbes((name) => void (name === "fetch response is verified on a thread" && scans++));
   harness.world.network.onResponse = (to, _from, bytes) => {
     const at = Buffer.from(bytes).indexOf("c1".repeat(100));

@@ -25,8 +25,10 @@ test.each(["controller", "broker", "combined node"])("a %s that reaches the wron
   const harness = started(kind !== "combined node");
   const { cluster, world } = harness;
   const [other, voter] = followersOf(harness);
-  const [node, leader] = [kind === "broker" ? cluster.nodes[0]! : voter!, cluster.active!];
-  const [name, host] = [leader.identity.controllerHost!, node.hosts.at(-1)!];
+  const node = kind === "broker" ? cluster.nodes[0]! : voter!;
+  const leader = cluster.active!;
+  const name = leader.identity.controllerHost!;
+  const host = node.hosts.at(-1)!;
   world.network.misdirect(name, other!.identity.controllerHost!, [host]);
   world.network.resetConnections(host, name);
   world.time.advance(SOON_MS);

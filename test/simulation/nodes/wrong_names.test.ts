@@ -50,7 +50,8 @@ test.each([
   harness.until(() => cluster.whatIsMissing() === "");
   const leader = cluster.active!;
   const [other, voter] = cluster.controllers.filter((node) => node !== leader);
-  const [node, name] = [kind === "broker" ? cluster.nodes[0]! : voter!, leader.identity.controllerHost!];
+  const node = kind === "broker" ? cluster.nodes[0]! : voter!;
+  const name = leader.identity.controllerHost!;
   world.network.misdirect(name, other!.identity.controllerHost!, node.hosts);
   for (const host of node.hosts) world.network.resetConnections(host, name);
   world.time.advance(WRONG_MS);
@@ -67,7 +68,8 @@ test("the active controller's own broker does not stay with another controller",
   const harness = new WholeHarness();
   const { cluster, world } = harness;
   const leader = cluster.active!;
-  const [name, other] = [leader.identity.controllerHost!, cluster.controllers.find((node) => node !== leader)!];
+  const name = leader.identity.controllerHost!;
+  const other = cluster.controllers.find((node) => node !== leader)!;
   world.network.misdirect(name, other.identity.controllerHost!, leader.hosts);
   expect(() => world.wait(leader.controller!.connectLeader())).toThrow(`is not node ${leader.id}`);
 });

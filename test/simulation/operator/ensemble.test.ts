@@ -31,7 +31,8 @@ test.each([1_250, 125])(
   "a server behind a link of %i KB/s catches up and writes, without an election",
   (bytesPerMs) => {
     const site = ensemble();
-    const [leader, slow] = [withMode(site, "leader"), withMode(site, "follower")];
+    const leader = withMode(site, "leader");
+    const slow = withMode(site, "follower");
     slow.kill();
     for (let count = 0; count < 5; count++) expect(leader.write(`z-10${count}`, "x".repeat(1_000_000))).toBe(true);
     const { voter } = leader.node!.znodes!.service!;
@@ -48,7 +49,8 @@ test.each([1_250, 125])(
 
 test("a server that is cut off drops its clients within syncLimit, however long their sessions are", () => {
   const site = ensemble({ maxSessionTimeout: "180000", syncLimit: "4" });
-  const [{ world }, cut] = [site, withMode(site, "follower")];
+  const { world } = site;
+  const cut = withMode(site, "follower");
   const client = world.wait(cut.connect(180_000));
   for (const { name } of site.voters) world.network.cut(name, cut.name);
   world.time.advance(7_000);

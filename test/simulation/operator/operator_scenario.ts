@@ -37,7 +37,8 @@ export class OperatorScenario {
 
   /** Throws Violation. */
   run(): void {
-    const [{ site }, chance] = [this, this.#chance];
+    const { site } = this;
+    const chance = this.#chance;
     if (chance.is(0.5)) this.#growFromOne();
     this.#startInAnyOrder(THREE);
     site.serve(...THREE);
@@ -59,7 +60,8 @@ export class OperatorScenario {
       "no mistake: a resize": (victim) => this.#resize(chance.one([[1, 2, 3, 4], othersOf(victim)])),
     };
     for (let count = 0; count < MISTAKES_A_SCENARIO; count++) {
-      const [name, victim] = [chance.one(Object.keys(mistakes)), site.at(chance.one(THREE))];
+      const name = chance.one(Object.keys(mistakes));
+      const victim = site.at(chance.one(THREE));
       site.note(`== ${name} on ${victim.name}`);
       mistakes[name]!(victim);
       site.serve(...THREE);
@@ -73,7 +75,8 @@ export class OperatorScenario {
 
   /** Two empty nodes that start first cannot know of the old node, so they bootstrap a separate cluster. */
   #growFromOne(): void {
-    const [{ site }, old] = [this, this.site.at(1)];
+    const { site } = this;
+    const old = this.site.at(1);
     site.configure([1]);
     this.#work([1]);
     if (this.#chance.is(0.5)) {

@@ -159,7 +159,8 @@ export class Voter extends Machine {
     this.#failure = null;
     this.powerOn();
     const { at, isAlive, parts } = this.begin();
-    const [{ disk }, net] = [this, at(this.name)];
+    const { disk } = this;
+    const net = at(this.name);
     const platform = { ...parts, hostName: this.name, diskOf: () => disk, netOf: () => net, dialerOf: () => net };
     // Formats like a container, where every cluster gets the image's cluster id.
     if (this.#site.kind !== "znodes" && !disk.exists(`${DATA_DIR}/meta.properties`)) {

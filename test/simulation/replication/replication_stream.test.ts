@@ -39,7 +39,8 @@ test("a light partition overtakes the backlog of a heavy one on a slow link", ()
   for (const topic of ["heavy", "light"]) harness.createStreamed(topic, [1, 2]);
   harness.setRoundTrip(2);
   harness.world.network.stateOf("n2").bytesPerMs = bytesPerMs;
-  const [heavy, light] = [harness.producer("heavy", 1), harness.producer("light")];
+  const heavy = harness.producer("heavy", 1);
+  const light = harness.producer("light");
   harness.world.wait(Promise.all(times(60, () => heavy(250_000))));
   const waits = times(6, () => harness.world.wait(light(10)));
   expect(harness.logAt(2, "heavy").logEndOffset).toBeLessThan(63);
@@ -52,7 +53,8 @@ test("a heavy partition moves to a connection of its own, and back once it is li
   for (const topic of ["heavy", "light"]) harness.createStreamed(topic, [1, 2]);
   harness.setRoundTrip(2);
   harness.world.network.stateOf("n2").bytesPerMs = bytesPerMs;
-  const [heavy, light] = [harness.producer("heavy", 1), harness.producer("light")];
+  const heavy = harness.producer("heavy", 1);
+  const light = harness.producer("light");
   harness.world.wait(Promise.all(times(60, () => heavy(500_000))));
   harness.until(() => harness.logAt(2, "heavy").logEndOffset > 20, 5_000);
   const waits = times(6, () => harness.world.wait(light(10)));
@@ -87,7 +89,8 @@ test("a follower that never reaches the end of a saturated log stays in the ISR"
   harness.createStreamed("t");
   harness.setRoundTrip(RTT);
   const { time } = harness.world;
-  const [send, endMs] = [harness.producer("t"), time.nowMs + 8_000];
+  const send = harness.producer("t");
+  const endMs = time.nowMs + 8_000;
   const keepSending = async () => {
     while (time.nowMs < endMs) await send(2_000);
   };
@@ -133,7 +136,8 @@ test.each([
   harness.createStreamed("t", [1, 2]);
   harness.node(2).freeze(5_000);
   harness.produce("t", "uncommitted", 0, 1);
-  const [client, detached] = [harness.world.connect("n1"), [] as number[]];
+  const client = harness.world.connect("n1");
+  const detached = [] as number[];
   client.subscribe({ onFrame: (frame) => detached.push(...decodeStreamFrame(frame).detached), onEnd() {} });
   const { topicId } = harness.replicaAt(1);
   const attached = [
@@ -151,7 +155,8 @@ function ownFollower(properties = {}) {
   harness.createTopic("t", [[1, 2]]);
   harness.warm("t");
   harness.node(2).freeze(30_000);
-  const [client, detached] = [harness.world.connect("n1"), [] as number[]];
+  const client = harness.world.connect("n1");
+  const detached = [] as number[];
   client.subscribe({ onFrame: (frame) => detached.push(...decodeStreamFrame(frame).detached), onEnd() {} });
   const follower = { replicaId: 2, replicaEpoch: 2 ** 40, windowBytes: 1_000, partitionMaxBytes: 1_000, receipts: 0 };
   const { topicId } = harness.replicaAt(1);
@@ -208,7 +213,8 @@ test("a transaction of several produce requests takes six and a half round trips
   for (const topic of topics) harness.createStreamed(topic);
   harness.createTopic(STATE_TOPIC, [[2, 3, 1]]);
   let { who } = new TransactionSteps(harness, "x");
-  const [leader, coordinator] = [world.connect("n1"), world.connect("n2")];
+  const leader = world.connect("n1");
+  const coordinator = world.connect("n2");
   const write = async (name: string) => {
     const records = makeBatch(["value"], { ...who, baseSequence: 0, attributes: TRANSACTIONAL_BIT });
     const topicData = [{ name, partitionData: [{ index: 0, records }] }];

@@ -149,7 +149,8 @@ test("a fetch error that persists is logged, once a minute", () => {
     {},
     { logger: () => ({ ...SILENT_LOGGER, warn, info() {}, debug() {}, error() {} }) },
   );
-  const [{ image }, { take }] = [harness.node(1).store!, FollowedMetadata.prototype];
+  const { image } = harness.node(1).store!;
+  const { take } = FollowedMetadata.prototype;
   // The leader does not learn of the topic, while its heartbeats go on.
   using _ = spyOn(FollowedMetadata.prototype, "take").mockImplementation(function (this: FollowedMetadata, ...commit) {
     if (this.image !== image) take.apply(this, commit);

@@ -13,7 +13,8 @@ function reasonsAt(harness: ClusterHarness, id: number): string[] {
 
 /** Broker 1 learns of no change, while its heartbeats go on. Disposal delivers what it has missed. */
 function delayMetadata(harness: ClusterHarness): Disposable {
-  const [{ image }, { take }] = [harness.node(1).store!, FollowedMetadata.prototype];
+  const { image } = harness.node(1).store!;
+  const { take } = FollowedMetadata.prototype;
   const missed: (() => void)[] = [];
   const spy = spyOn(FollowedMetadata.prototype, "take").mockImplementation(function (
     this: FollowedMetadata,

@@ -48,7 +48,8 @@ test("it rejoins with the acknowledged records, and can lead again", () => {
 function claims(replicas = [1, 2]) {
   const harness = new StreamHarness();
   harness.createStreamed("t", replicas);
-  const [store, replica] = [harness.node(1).store!, harness.replicaAt(1)];
+  const store = harness.node(1).store!;
+  const replica = harness.replicaAt(1);
   const claim = ({ from = 2, fromEpoch = store.image.brokers.get(from)!.epoch, leaderId = 2, ahead = 5 } = {}) => {
     const leaderEpoch = (replica.leaderEpoch + ahead) as LeaderEpoch;
     store.yieldTo(replica, { leaderId, leaderEpoch }, { brokerId: from, brokerEpoch: fromEpoch });

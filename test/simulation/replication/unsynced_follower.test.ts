@@ -52,7 +52,8 @@ test.each([
   harness.until(() => (log()?.logEndOffset ?? 0) >= 3);
   Object.defineProperty(follower.disk.volume, "estimate", { value: { ...UNKNOWN_VOLUME, queuedWindows } });
   follower.stallDisk(2_000);
-  const [fromOffset, endMs] = [log()!.logEndOffset, harness.world.time.nowMs + 1_500];
+  const fromOffset = log()!.logEndOffset;
+  const endMs = harness.world.time.nowMs + 1_500;
   harness.until(() => harness.world.time.nowMs >= endMs);
   expect(log()!.logEndOffset - fromOffset > 10).toBe(isAhead);
   harness.until(() => log()!.syncedOffset === 60);

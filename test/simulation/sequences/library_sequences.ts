@@ -36,7 +36,8 @@ export const LIBRARY_SEQUENCES: Readonly<Record<string, () => void>> = {
   "unconfirmed-lookup": () => {
     const harness = libraryHarness();
     const { world } = harness;
-    const [writer, reader] = [openTopic(harness, "writer").topic, openTopic(harness, "reader").topic];
+    const writer = openTopic(harness, "writer").topic;
+    const reader = openTopic(harness, "reader").topic;
     world.wait(writer.append({ key: "k", value: 1 }));
     expect(world.wait(reader.get("k"))?.value).toBe(1);
     for (const other of [CONTROLLER, "n2", "n3"]) {

@@ -147,7 +147,8 @@ test("a pass keeps to the rate when timers drop the fraction of a millisecond", 
   scrubbed.until(() => scrubbed.figures.completedMs > 0, MINUTE_MS);
   const { completedMs, readBytes } = scrubbed.figures;
   scrubbed.until(() => scrubbed.figures.readBytes > readBytes, MINUTE_MS);
-  const [fromMs, fromBytes] = [time.nowMs, scrubbed.figures.readBytes];
+  const fromMs = time.nowMs;
+  const fromBytes = scrubbed.figures.readBytes;
   scrubbed.until(() => scrubbed.figures.completedMs > completedMs, MINUTE_MS);
   const bytes = scrubbed.figures.readBytes - fromBytes;
   expect(bytes).toBeGreaterThan(15 * BATCH_BYTES);

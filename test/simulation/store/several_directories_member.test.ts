@@ -102,7 +102,8 @@ function broker(disks: readonly SimulatedDisk[]) {
 }
 
 function formatted(count: number): SimulatedDisk[] {
-  const [clock, random] = [new TickingClock(NOW), new CountingRandom(100)];
+  const clock = new TickingClock(NOW);
+  const random = new CountingRandom(100);
   return Array.from({ length: count }, (_, at) => {
     const disk = new SimulatedDisk();
     const dir = `/${"abc"[at]}`;

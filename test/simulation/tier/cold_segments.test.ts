@@ -43,7 +43,9 @@ test.each(["0", "2000"])("an upload with remote.copy.lag.ms %s", (lagMs) => {
 
 test("an upload that has to replay lost producer snapshots", () => {
   const harness = chilled();
-  const [{ disk }, { bucket, log }, { crc32c }] = [harness.node(1), harness, scans()];
+  const { disk } = harness.node(1);
+  const { bucket, log } = harness;
+  const { crc32c } = scans();
   const expected = log.sealedSegments.map(({ nextOffset }) => {
     const path = segmentPath(DIR, nextOffset, SNAPSHOT_SUFFIX);
     const snapshot = parseProducerSnapshot(disk.readAll(path)!, crc32c);

@@ -206,7 +206,8 @@ export class ScenarioTier {
   }
 
   #mistypeStore(): void {
-    const [wrong, nodes] = [new SimulatedBucket(), [this.#leader!]];
+    const wrong = new SimulatedBucket();
+    const nodes = [this.#leader!];
     this.#restart(nodes, (node) => (node.bucket = wrong));
     this.#produce();
     this.#wait("time", this.#caller.pause(MISTAKE_MS));

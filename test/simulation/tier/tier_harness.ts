@@ -45,7 +45,8 @@ export class TierHarness extends ClusterHarness {
   write(count: number, name = "record"): void {
     for (let left = count; left > 0; left--) {
       const value = `${name} ${this.written.length}`.padEnd(40, ".");
-      let [response, attempts] = [this.produce("t", value), 1];
+      let response = this.produce("t", value);
+      let attempts = 1;
       for (; response.errorCode !== 0; response = this.produce("t", value)) {
         expect(attempts++, `error ${response.errorCode}`).toBeLessThan(50);
         this.world.time.advance(100);
@@ -94,7 +95,7 @@ export class TierHarness extends ClusterHarness {
   /** Reads like a consumer. No response may have an error. */
   read(from = 0, how: { at?: number; committed?: boolean } = {}): string[] {
     const values: string[] = [];
-    for (let [next, empty] = [from, 0]; ;) {
+    for (let next = from, empty = 0; ;) {
       const { abortedTransactions, errorCode, highWatermark, lastStableOffset, records } = this.fetch(next, how);
       expect(errorCode, `at offset ${next}`).toBe(0);
       if (next >= (how.committed === true ? lastStableOffset : highWatermark)) return values;

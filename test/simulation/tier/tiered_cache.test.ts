@@ -72,7 +72,8 @@ test("what a killed process has cached is removed without a read", () => {
 
 test("in a configured directory each node has its own folder, and removes nothing else", () => {
   const harness = offloaded(52, { [PATH]: "/cache" });
-  const [one, two] = [harness.node(1).disk.sibling(), harness.node(2).disk.sibling()];
+  const one = harness.node(1).disk.sibling();
+  const two = harness.node(2).disk.sibling();
   expect(harness.read(0, { at: 2 })).toEqual(harness.written);
   const foreign = ["/cache/temp/chunk", `/cache/${two.list("/cache")[0]}/0.tmp`];
   for (const path of foreign) one.install(path, new Uint8Array(1));
@@ -181,7 +182,8 @@ test.each([0, 6_000])("many partitions are downloaded about once, with %d ms bet
 test("lookups by time run side by side, and are answered in the order of the request", () => {
   const harness = new TierHarness(57, [1]);
   const indexes = fillMany(harness, 12, 1);
-  let [running, most] = [0, 0];
+  let running = 0;
+  let most = 0;
   harness.bucket.onStep = ({ isDone, key, operation }) => {
     if (operation !== "get" || !key.endsWith(".log")) return 1;
     most = Math.max(most, (running += isDone ? -1 : 1));

@@ -88,7 +88,8 @@ test.each([
 
 test("a copy of the node that turns tiering off deletes none of the original's objects", () => {
   const original = TieredNode.withTopic().write(40).offload();
-  const [keys, copy] = [original.segmentKeys, original.copy("files")];
+  const keys = original.segmentKeys;
+  const copy = original.copy("files");
   copy.start();
   for (const configs of [OFF, DEFAULTS]) copy.configure(configs);
   copy.until(() => copy.problems.includes("remote_read_only"));

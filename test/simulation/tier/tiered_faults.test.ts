@@ -122,7 +122,8 @@ test.each(sampled(Array.from({ length: SEEDS }, (_, seed) => seed)))(
   "faults of the store and of nodes, seed %d",
   (seed) => {
     const harness = new TierHarness(seed, [1, 2, 3], { "min.insync.replicas": "2" }, {}, { syncMsMax: 5 });
-    const [chance, { time }] = [new Chance(seed), harness.world];
+    const chance = new Chance(seed);
+    const { time } = harness.world;
     harness.bucket.onStep = () => (chance.is(0.04) ? "fail" : chance.one([1, 1, 1, 20, 20, 300]));
     for (let round = 0; round < 8; round++) {
       harness.write(chance.one([5, 15, 30]));

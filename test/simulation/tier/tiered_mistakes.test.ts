@@ -91,7 +91,8 @@ test.each(["files", "snapshot"] as const)(
   "a copy (%s) only reads, until it takes over and the original does",
   (kind) => {
     const original = offloaded();
-    const [keys, copy] = [original.segmentKeys, original.copy(kind)];
+    const keys = original.segmentKeys;
+    const copy = original.copy(kind);
     copy.start();
     expect(copy.write(20, "new").read()).toEqual(copy.written);
     copy.partition.deleteRecordsBefore(20 as never);
@@ -130,7 +131,8 @@ test("an old copy that takes over never serves what the original wrote later in 
 
 test("an old copy starts where the original has deleted records since", () => {
   const original = offloaded();
-  const [{ length }, copy] = [original.segmentKeys, original.copy("files")];
+  const { length } = original.segmentKeys;
+  const copy = original.copy("files");
   original.partition.deleteRecordsBefore(18 as never);
   original.until(() => original.segmentKeys.length === length - 6);
   copy.start();
@@ -269,7 +271,8 @@ test.each([
 
 test("segments that reach a half-copied store after a recovery are not taken for deleted ones", () => {
   const node = offloaded();
-  const [keys, { objects }] = [node.segmentKeys, node.world.bucket];
+  const keys = node.segmentKeys;
+  const { objects } = node.world.bucket;
   const late = keys.slice(0, 6).map((key) => [key, objects.get(key)!] as const);
   node.stop();
   for (const key of [...objects.keys()])

@@ -108,8 +108,10 @@ export class TieredNode extends SimulatedNode {
 
   /** Reads from the log start offset for as long as the node serves records. */
   read(): string[] {
-    const [client, values, { log }] = [this.world.connect(this.name), [] as string[], this.partition];
-    for (let [next, empty] = [log.logStartOffset, 0]; next < log.logEndOffset && empty < 20; empty++) {
+    const client = this.world.connect(this.name);
+    const values = [] as string[];
+    const { log } = this.partition;
+    for (let next = log.logStartOffset, empty = 0; next < log.logEndOffset && empty < 20; empty++) {
       const topics = [{ topic: "t", partitions: [{ partition: 0, fetchOffset: next, partitionMaxBytes: 10_000 }] }];
       const call = client.call(
         { request: fetchRequest, response: fetchResponse },

@@ -37,7 +37,8 @@ test("a fetch that asks for no wait gets remote records all the same, and a down
 
 test("the cache stays within its limit, and a clean stop removes it", () => {
   const harness = offloaded(3, { "rsm.config.fetch.chunk.cache.size": "1200" });
-  const [{ disk }, folder] = [harness.node(1), "/data/remote-log-index-cache"];
+  const { disk } = harness.node(1);
+  const folder = "/data/remote-log-index-cache";
   let most = 0;
   harness.bucket.onStep = () => ((most = Math.max(most, harness.node(1).store!.tier!.figures().cacheBytes)), 1);
   expect(harness.read()).toEqual(harness.written);

@@ -158,7 +158,8 @@ export class ZooActor {
 
   async #get(client: ZooClient, watches: boolean) {
     const reply = await this.#checked(client.read(Op.GET_DATA, "/register", watches));
-    const [value, version] = [reply.body.string(), versionOf(reply)];
+    const value = reply.body.string();
+    const version = versionOf(reply);
     this.#findings.saw(version, value);
     return { version, eventCount: reply.eventCount };
   }

@@ -17,7 +17,8 @@ export class ZooMachine extends Machine {
 
   async start(): Promise<void> {
     const { at, isAlive, parts } = this.begin();
-    const [{ disk }, net] = [this, at(this.name)];
+    const { disk } = this;
+    const net = at(this.name);
     const settings = new Map([
       ["dataDir", DATA_DIR],
       ["clientPort", String(CLIENT_PORT)],
@@ -41,7 +42,9 @@ export class ZooMachine extends Machine {
 }
 
 export function zooScenario(seed: number): Findings {
-  const [world, chance, findings] = [new World(seed), new Chance(seed), new Findings()];
+  const world = new World(seed);
+  const chance = new Chance(seed);
+  const findings = new Findings();
   const { network, time } = world;
   const machines = SERVERS.map((name, at) => new ZooMachine(world, at + 1, [name], { syncMsMax: 20 }));
   const startAll = () => {
@@ -67,7 +70,8 @@ export function zooScenario(seed: number): Findings {
   };
   for (let count = 0; count < FAULTS; count++) {
     const machine = chance.one(machines);
-    const [others, ms] = [SERVERS.filter((name) => name !== machine.name), 100 + chance.below(8_000)];
+    const others = SERVERS.filter((name) => name !== machine.name);
+    const ms = 100 + chance.below(8_000);
     if (chance.is(0.25)) strandHolder();
     else
       chance.one([

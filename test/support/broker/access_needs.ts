@@ -145,7 +145,8 @@ const aclOf = (type: Right[0], operation: number, permissionType: number): Acl =
 });
 
 const ALL = 2;
-const [DENY, ALLOW] = [2, 3];
+const DENY = 2;
+const ALLOW = 3;
 
 /** Returns ACLs that allow everything except the permissions that satisfy this need. */
 export function allBut(missing: Need): Acl[] {

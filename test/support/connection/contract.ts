@@ -17,7 +17,9 @@ const codeOf = (work: Promise<unknown>) =>
 /** Apache Kafka has no keys: it refuses what needs them. */
 export function describeConnection(name: string, start: () => Place | Promise<Place>, hasKeys = true): void {
   describe(name, () => {
-    let [place, db, count]: [Place, Connection, number] = [null!, null!, 0];
+    let place: Place = null!;
+    let db: Connection = null!;
+    let count: number = 0;
     const another = (options?: ConnectOptions) => connect(place.target, options);
     const newTopic = <Value = unknown>(options: TopicOptions = {}) => db.topic<Value>(`t${count++}`, options);
     beforeAll(async () => void (place = await start()), 300_000);
@@ -111,11 +113,9 @@ export function describeConnection(name: string, start: () => Place | Promise<Pl
     test("a signal, return() and close end the waits", async () => {
       const topic = await newTopic();
       const stop = new AbortController();
-      const [signalled, returned, closed] = [
-        topic.follow({ signal: stop.signal }),
-        topic.follow({ key: "k" }),
-        topic.follow(),
-      ];
+      const signalled = topic.follow({ signal: stop.signal });
+      const returned = topic.follow({ key: "k" });
+      const closed = topic.follow();
       const waits = [signalled.next(), returned.next(), closed.next()];
       await topic.endOffset();
       stop.abort(new Error("enough"));
@@ -150,10 +150,12 @@ export function describeConnection(name: string, start: () => Place | Promise<Pl
     });
 
     test("a position is saved, reset, and moved atomically by only one of two readers", async () => {
-      const [input, output] = [await newTopic<number>(), await newTopic<number>({ partitions: 2 })];
+      const input = await newTopic<number>();
+      const output = await newTopic<number>({ partitions: 2 });
       const addresses = await input.append(range(6).map((value) => ({ value })));
       await using other = await another();
-      const [theirInput, theirOutput] = [await other.topic<number>(input.name), await other.topic<number>(output.name)];
+      const theirInput = await other.topic<number>(input.name);
+      const theirOutput = await other.topic<number>(output.name);
       const position = await input.position(input.name);
       await position.save(addresses[1]!);
       const theirs = await theirInput.position(input.name);
@@ -224,7 +226,8 @@ export function describeConnection(name: string, start: () => Place | Promise<Pl
     });
 
     test("conditions see tombstones, ignore markers, and let one racer win", async () => {
-      const [topic, other] = [await newTopic<number | null>(), await newTopic()];
+      const topic = await newTopic<number | null>();
+      const other = await newTopic();
       const racers = range(20).map((value) => codeOf(topic.append({ key: "a", value }, { ifLastOffset: null })));
       expect(await Promise.all(racers)).toEqual(["nothing", ...range(19).map(() => "CONFLICT")]);
       const conflict = await topic.append({ key: "a", value: 3 }, { ifLastOffset: 5 }).catch((error: unknown) => error);
@@ -243,7 +246,8 @@ export function describeConnection(name: string, start: () => Place | Promise<Pl
     });
 
     test("an atomic write has more conditions than one request takes", async () => {
-      const [topic, keys] = [await newTopic(), range(10_500).map(String)];
+      const topic = await newTopic();
+      const keys = range(10_500).map(String);
       const commit = (suffix: string) => {
         const write = db.atomic();
         for (const key of keys) {
@@ -258,9 +262,11 @@ export function describeConnection(name: string, start: () => Place | Promise<Pl
     }, 120_000);
 
     test("two writes that check each other's key do not both commit", async () => {
-      const [left, right] = [await newTopic(), await newTopic()];
+      const left = await newTopic();
+      const right = await newTopic();
       await using other = await another();
-      const [theirLeft, theirRight] = [await other.topic(left.name), await other.topic(right.name)];
+      const theirLeft = await other.topic(left.name);
+      const theirRight = await other.topic(right.name);
       for (const key of range(5).map(String)) {
         const write = (own: Connection, written: typeof left, checked: typeof left) =>
           codeOf(own.atomic().append(written, { key, value: 1 }).check(checked, key, { ifLastOffset: null }).commit());

@@ -101,7 +101,8 @@ export function describeErasure(name: string, start: () => Promise<QueuePlace & 
     });
 
     test("an atomic write erases what was there before it, or nothing", async () => {
-      const [topic, audit] = [await newTopic(), await newTopic()];
+      const topic = await newTopic();
+      const audit = await newTopic();
       const [, last] = await topic.append(recordsOf("a=1", "a=2"));
       const replace = (ifLastOffset: number) =>
         db
@@ -121,7 +122,9 @@ export function describeErasure(name: string, start: () => Promise<QueuePlace & 
     test("a read that is under way yields nothing that its handle has erased since", async () => {
       const topic = await newTopic();
       await topic.append(recordsOf("a=1", "b=1", "a=2", "c=1", "c=2", "c=3", "d=1"));
-      const [all, ofKey, keys] = [topic.read(), topic.read({ key: "c" }), topic.keys()];
+      const all = topic.read();
+      const ofKey = topic.read({ key: "c" });
+      const keys = topic.keys();
       await Promise.all([all.next(), ofKey.next(), keys.next()]);
       await topic.erase("a");
       await topic.purge();

@@ -43,10 +43,12 @@ async function project({ audit, db, sums }: Topics): Promise<boolean> {
 export async function runModel(connections: readonly Connection[], name: string, chance: Chance): Promise<void> {
   const all = await Array.fromAsync(connections, (db) => topicsOf(db, name));
   const balances = new Map(ACCOUNTS.map((key) => [key, 0]));
-  const [notes, amounts] = [new Map<string, number | null>(), [] as number[]];
+  const notes = new Map<string, number | null>();
+  const amounts = [] as number[];
   const transfer = async ({ accounts, audit, db }: Topics): Promise<void> => {
     const from = chance.one(ACCOUNTS);
-    const [to, amount] = [chance.one(ACCOUNTS.filter((key) => key !== from)), 1 + chance.below(100)];
+    const to = chance.one(ACCOUNTS.filter((key) => key !== from));
+    const amount = 1 + chance.below(100);
     const write = db.atomic().append(audit, { value: amount });
     for (const [key, change] of [
       [from, -amount],
@@ -67,7 +69,8 @@ export async function runModel(connections: readonly Connection[], name: string,
     }));
     await own.notes.append(records);
     for (const { key, value } of records) notes.set(key, value);
-    const [{ key }, reader] = [chance.one(records), chance.one(all)];
+    const { key } = chance.one(records);
+    const reader = chance.one(all);
     expect((await reader.notes.get(key))?.value ?? null).toBe(notes.get(key)!);
     expect((await Array.fromAsync(reader.notes.read({ key }))).at(-1)?.value).toBe(notes.get(key)!);
   };

@@ -43,7 +43,8 @@ export async function nodes(brokers: number, properties = {}) {
 
 /** Like `nodes`, with all their data directories below `dir`. */
 export async function nodesIn(brokers: number, properties = {}) {
-  const [dir, before] = [mkdtempSync(join(tmpdir(), "millrace-nodes-")), process.env["TMPDIR"]];
+  const dir = mkdtempSync(join(tmpdir(), "millrace-nodes-"));
+  const before = process.env["TMPDIR"];
   process.env["TMPDIR"] = dir;
   const started = await nodes(brokers, properties).finally(() => {
     if (before === undefined) delete process.env["TMPDIR"];

@@ -3,7 +3,8 @@ import { ConflictError, connect } from "millrace";
 
 const [dir, name] = process.argv.slice(2);
 const db = await connect(dir);
-const [events, totals] = [await db.topic("events"), await db.topic("totals")];
+const events = await db.topic("events");
+const totals = await db.topic("totals");
 let isOver = false;
 process.stdin.once("data", () => ((isOver = true), process.stdin.destroy()));
 

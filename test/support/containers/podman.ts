@@ -34,7 +34,8 @@ export class Podman {
 
   /** `prefix` is a command that runs another, such as `nsenter`. */
   constructor(prefix: readonly string[] = []) {
-    const [containers, storage] = [join(this.folder, "containers.conf"), join(this.folder, "storage.conf")];
+    const containers = join(this.folder, "containers.conf");
+    const storage = join(this.folder, "storage.conf");
     writeFileSync(containers, containersConf(this.folder));
     writeFileSync(storage, storageConf(this.folder));
     const variables = [`CONTAINERS_CONF=${containers}`, `CONTAINERS_STORAGE_CONF=${storage}`];

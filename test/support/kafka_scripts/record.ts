@@ -9,7 +9,8 @@ import { SCRIPT_CLASSES } from "../../../engine/cli/kafka_scripts/script_classes
 const stage = await startStage();
 
 async function record(cases: readonly Case[]): Promise<Result[]> {
-  const [calls, results] = [join(stage.root, "calls"), join(stage.root, "results")];
+  const calls = join(stage.root, "calls");
+  const results = join(stage.root, "results");
   const lines = cases.map(([line, input = ""]) => {
     const [name, ...args] = stage.argumentsOf(line);
     return [SCRIPT_CLASSES.get(name!)!, input, ...args].map((field) => btoa(field)).join(" ");

@@ -38,14 +38,14 @@ function makersFor(image: MetadataImage, { below, is, one }: Chance): Makers {
   const someOf = (ids: readonly number[]): number[] => ids.filter(() => is(0.5));
   const newId = () => numberedId(below(1e9));
   const maybe = <Value>(value: Value): Value | null => (is(0.5) ? value : null);
-  const [topic, broker, acl] = [
-    one([...image.topics()]),
-    one([...image.brokers.values()]),
-    one([...storedAcls(image)]),
-  ];
-  const [name, index] = [one(NAMES), below(topic?.partitions.length ?? 0)];
+  const topic = one([...image.topics()]);
+  const broker = one([...image.brokers.values()]);
+  const acl = one([...storedAcls(image)]);
+  const name = one(NAMES);
+  const index = below(topic?.partitions.length ?? 0);
   const replicas = [...someOf(IDS), 5];
-  const [hasDirectories, hasElr] = [partitionVersion(level) >= 1, partitionVersion(level) >= 2];
+  const hasDirectories = partitionVersion(level) >= 1;
+  const hasElr = partitionVersion(level) >= 2;
   const endPoints = ["ONE", "TWO"].map((listener) => ({
     name: listener,
     host: name,

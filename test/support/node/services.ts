@@ -19,7 +19,7 @@ export interface ServiceHealth {
 }
 
 export function freeRun(length: number): number {
-  for (let [first, last] = [0, 0]; ;) {
+  for (let first = 0, last = 0; ;) {
     const port = freePort();
     if (port !== last + 1) first = port;
     last = port;

@@ -17,7 +17,9 @@ export function objectContract(open: () => ObjectStore): void {
   test.each([0, 1, 70_000, 17 * 1024 * 1024])(
     "keeps an object of %d bytes, and gives any range of it",
     async (size) => {
-      const [store, bytes, key] = [open(), randomBytes(size), `sizes/${size}`];
+      const store = open();
+      const bytes = randomBytes(size);
+      const key = `sizes/${size}`;
       await store.put(key, bytesSource(bytes));
       expect(bytes.equals(await store.get(key))).toBe(true);
       const position = size >> 1;
@@ -29,7 +31,8 @@ export function objectContract(open: () => ObjectStore): void {
   );
 
   test("hands a source only arrays that are sent, to overwrite", async () => {
-    const [store, bytes] = [open(), randomBytes(41 * 1024 * 1024)];
+    const store = open();
+    const bytes = randomBytes(41 * 1024 * 1024);
     const read: ByteSource["read"] = async ({ length, position }, spare = new Uint8Array(length)) =>
       spare.subarray(0, bytes.copy(spare, 0, position, position + length));
     await store.put("reused", { sizeBytes: bytes.length, read });
@@ -37,7 +40,8 @@ export function objectContract(open: () => ObjectStore): void {
   }, 120_000);
 
   test("lists and removes keys with any characters", async () => {
-    const [store, keys] = [open(), ["names/a b+c&d<e>.log", "names/deep/ü%2F=-_(1)", "names-beside/x"]];
+    const store = open();
+    const keys = ["names/a b+c&d<e>.log", "names/deep/ü%2F=-_(1)", "names-beside/x"];
     for (const key of keys) await store.put(key, bytesSource(Buffer.from("four")));
     expect(await listed(store, "names/")).toEqual([`${keys[0]} 4`, `${keys[1]} 4`]);
     for (const key of [keys[0]!, keys[0]!, keys[1]!]) await store.remove(key);
@@ -46,7 +50,8 @@ export function objectContract(open: () => ObjectStore): void {
   }, 120_000);
 
   test("leaves no object of a source that fails", async () => {
-    const [store, broken] = [open(), new Error("the source is gone")];
+    const store = open();
+    const broken = new Error("the source is gone");
     const read: ByteSource["read"] = ({ length, position }) =>
       position > 0 ? Promise.reject(broken) : Promise.resolve(new Uint8Array(length));
     expect(await failureOf(store.put("failed/x", { sizeBytes: 20 * 1024 * 1024, read }))).toBe(broken);

@@ -55,7 +55,8 @@ export class MockAws {
       pieces.push(piece);
       await Bun.sleep(piece.length / this.bytesPerMs);
     }
-    const [{ headers, method, url = "" }, body] = [request, Buffer.concat(pieces)];
+    const { headers, method, url = "" } = request;
+    const body = Buffer.concat(pieces);
     const refuse = (status: number, code: string): unknown =>
       response.writeHead(status).end(`<Error><Code>${code}</Code></Error>`);
     if (!url.startsWith("/logs/")) {

@@ -105,7 +105,8 @@ export function s3ClientContract(command: readonly string[]): void {
   test("trusts the CA in AWS_CA_BUNDLE, for S3 and for STS", async () => {
     const validity = { days: 1, nowMs: Date.now() };
     const newCa = (commonName: string) => makeIdentity({ ...validity, commonName, hosts: [], authority: null });
-    const [authority, other] = [await newCa("ours"), await newCa("other")];
+    const authority = await newCa("ours");
+    const other = await newCa("other");
     const identity = await makeIdentity({ ...validity, commonName: "s3", hosts: ["127.0.0.1"], authority });
     using aws = await new MockAws(identity).start();
     const role = { AWS_ROLE_ARN: ROLE, AWS_WEB_IDENTITY_TOKEN_FILE: file("token", "proof") };
@@ -124,7 +125,8 @@ export function s3ClientContract(command: readonly string[]): void {
 
   test("finishes an upload and a download that each take eight timeouts", async () => {
     using aws = await new MockAws().start();
-    const [partBytes, attemptMsMax] = [48 << 20, 600];
+    const partBytes = 48 << 20;
+    const attemptMsMax = 600;
     aws.bytesPerMs = partBytes / (8 * attemptMsMax);
     expect(await client(aws, KEYS, { partBytes, attemptMsMax }, partBytes)).toBe("same");
   });

@@ -56,7 +56,8 @@ async function heapAfter(repeat: (name: string) => Promise<unknown>, count: numb
 
 for (const [name, repeat] of Object.entries(THINGS).filter(([each]) => new RegExp(pattern).test(each))) {
   const count = Number(countText);
-  const [before, after] = [await heapAfter(repeat, count), await heapAfter(repeat, count)];
+  const before = await heapAfter(repeat, count);
+  const after = await heapAfter(repeat, count);
   console.log(JSON.stringify({ name, bytes: Math.round((after - before) / count) }));
 }
 await reader.close();

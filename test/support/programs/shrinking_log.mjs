@@ -12,7 +12,8 @@ import { checkDatabase, openDatabase, openLog, restoreDatabase, startBroker } fr
 import { abortingClient } from "./aborting_client.mjs";
 
 const [script, base, seed, steps, role] = process.argv.slice(1);
-const [DATA, BACKUPS] = [`${base}/data`, `${base}/backups`];
+const DATA = `${base}/data`;
+const BACKUPS = `${base}/backups`;
 const KEYS = Array.from({ length: 40 }, (_, at) => `k${at}`);
 const PROPERTIES = {
   "log.cleaner.backoff.ms": 20,
@@ -54,13 +55,16 @@ async function verify(db) {
 
 async function read() {
   const db = await openDatabase(DATA, { readOnly: true });
-  const [items, events] = [await db.topic("items"), await db.topic("events")];
+  const items = await db.topic("items");
+  const events = await db.topic("events");
   let isOver = false;
   const watch = async () => {
     for (let last = 0; ; await turn()) {
       if (isOver) return;
       const key = KEYS[below(KEYS.length)];
-      const [before, found, after] = [await items.get("step"), await items.get(key), await items.get("step")];
+      const before = await items.get("step");
+      const found = await items.get(key);
+      const after = await items.get("step");
       ok(last <= before.value && before.value <= (last = after.value), "the reader went back");
       const isPossible = states.slice(before.value, last + 1).some((each) => each[key] === found?.value);
       ok(isPossible, `${key} was not ${found?.value} in steps ${before.value} to ${last}`);
@@ -71,7 +75,8 @@ async function read() {
     for await (const { value } of events.follow({ onOutOfRange: "earliest" }))
       ok(last < (last = value), `event ${value}`);
   };
-  const [watching, following] = [watch(), follow()];
+  const watching = watch();
+  const following = follow();
   for await (const _ of createInterface({ input: process.stdin })) console.log(JSON.stringify(await verify(db)));
   isOver = true;
   await watching;
@@ -82,8 +87,10 @@ async function read() {
 async function open(logger) {
   const db = await openDatabase(DATA, { properties: PROPERTIES, logger });
   const topic = (name, config) => db.topic(name, { config: { "segment.ms": 150, ...config } });
-  const [items, done] = [await topic("items", COMPACTED), await topic("done", COMPACTED)];
-  const [jobs, events] = [await topic("jobs"), await topic("events", { "retention.bytes": 20_000 })];
+  const items = await topic("items", COMPACTED);
+  const done = await topic("done", COMPACTED);
+  const jobs = await topic("jobs");
+  const events = await topic("events", { "retention.bytes": 20_000 });
   const broker = await startBroker({ dir: DATA, port: 0 });
   const client = await abortingClient(broker.port, "aborting");
   const log = await openLog({ dir: DATA, topic: "items" });
@@ -128,7 +135,8 @@ async function verifyBackup(backup) {
   const dir = `${base}/restored${backup}`;
   await restoreDatabase(BACKUPS, dir, { backup });
   const db = await openDatabase(dir);
-  const [{ count, step }, jobs] = [await verify(db), await db.topic("jobs")];
+  const { count, step } = await verify(db);
+  const jobs = await db.topic("jobs");
   same(await valuesOf(jobs.read({ from: await jobs.position("worker") })), range(count, step + 1));
   await db.close();
 }

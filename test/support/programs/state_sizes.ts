@@ -29,7 +29,8 @@ const coordinators = Coordinators.of({ ...machine, store });
 coordinators.start();
 const make = new StateMakers(store, coordinators);
 await make.prepare();
-const [registry, tree] = [new RegistryState(), Tree.initial()];
+const registry = new RegistryState();
+const tree = Tree.initial();
 let next = 0;
 
 function addSchema(subject: string): number {
@@ -83,7 +84,8 @@ async function pileUp(create: (id: string) => number | Promise<number>, count: n
 for (const [name, create] of Object.entries(THINGS).filter(([each]) => new RegExp(pattern).test(each))) {
   const count = Number(countText);
   // The first ones also leave compiled code and buffers.
-  const [before, after] = [await pileUp(create, count / 2), await pileUp(create, count)];
+  const before = await pileUp(create, count / 2);
+  const after = await pileUp(create, count);
   const each = (field: "bytes" | "estimate"): number => Math.round((after[field] - before[field]) / count);
   console.log(JSON.stringify({ name, bytes: each("bytes"), estimate: each("estimate") } satisfies StateSize));
 }

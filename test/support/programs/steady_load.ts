@@ -30,7 +30,8 @@ export class SteadyLoad {
   /** Produces with acks=all to every partition and consumes in a group. `dir` is for the clients' properties. */
   static async start(dir: string, servers: string, topic: string, options: LoadOptions = {}): Promise<SteadyLoad> {
     const { prefix = [], properties = "" } = options;
-    const [retrying, consuming] = [join(dir, "producer.properties"), join(dir, "consumer.properties")];
+    const retrying = join(dir, "producer.properties");
+    const consuming = join(dir, "consumer.properties");
     writeFileSync(retrying, `retries=2147483647\ndelivery.timeout.ms=300000\nenable.idempotence=true\n${properties}`);
     writeFileSync(consuming, properties);
     const to = ["--bootstrap-server", servers, "--topic", topic];

@@ -33,10 +33,8 @@ export const DENO: Runtime = { name: "Deno", binary: deno, command: [deno, "run"
 export const OTHER_RUNTIMES = [NODE, DENO];
 
 export async function installRuntimes(): Promise<void> {
-  const [lock, installed] = [
-    readFileSync(join(import.meta.dir, "package-lock.json"), "utf8"),
-    join(PACKAGES, ".installed"),
-  ];
+  const lock = readFileSync(join(import.meta.dir, "package-lock.json"), "utf8");
+  const installed = join(PACKAGES, ".installed");
   if (existsSync(installed) && readFileSync(installed, "utf8") === lock) return;
   const flags = ["--ignore-scripts", "--no-bin-links", "--no-audit", "--no-fund", "--prefer-offline"];
   await mustFetch(["npm", "ci", ...flags], { cwd: import.meta.dir, timeoutMs: NPM_MS_MAX });

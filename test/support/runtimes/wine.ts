@@ -59,7 +59,8 @@ export class Wine {
   async #addRandomSource(): Promise<void> {
     const library = join(this.drive, "windows/system32/bcryptprimitives.dll");
     if (existsSync(library)) return;
-    const [exports, empty] = [join(this.drive, "random.def"), join(this.drive, "empty.o")];
+    const exports = join(this.drive, "random.def");
+    const empty = join(this.drive, "empty.o");
     writeFileSync(exports, "LIBRARY bcryptprimitives\nEXPORTS\nProcessPrng = advapi32.SystemFunction036\n");
     await mustRun(["x86_64-w64-mingw32-as", "-o", empty, "/dev/null"]);
     await mustRun([LINKER, "--shared", "-e", "0", "-o", library, empty, exports]);

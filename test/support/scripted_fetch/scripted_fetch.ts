@@ -98,7 +98,9 @@ export class ScriptedFetch {
   }
 
   #apply(step: Step): void {
-    const [log, model, rig] = [this.#log, this.#model, this.#rig];
+    const log = this.#log;
+    const model = this.#model;
+    const rig = this.#rig;
     switch (step) {
       case "fetch":
         return model.fetch(this.#client.fetch(model.logs));
@@ -211,7 +213,8 @@ export class ScriptedFetch {
   }
 
   #check(): void {
-    const [model, rig] = [this.#model, this.#rig];
+    const model = this.#model;
+    const rig = this.#rig;
     rig.time.settle();
     rig.time.advance(0);
     model.changed(this.#transitions.stage === "loading");

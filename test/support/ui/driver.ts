@@ -6,10 +6,8 @@ import { WAIT_MS } from "./site.ts";
 import type { Site } from "./site.ts";
 
 const PICTURES = process.env["MILLRACE_SCREENSHOTS"];
-export const [DESK, PHONE] = [
-  { width: 1280, height: 800 },
-  { width: 390, height: 800 },
-];
+export const DESK = { width: 1280, height: 800 };
+export const PHONE = { width: 390, height: 800 };
 
 /** Takes a function, because the page exists only once `beforeAll` has run. */
 export function driverOf(current: () => { readonly page: Page; readonly site: Site }) {

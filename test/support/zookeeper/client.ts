@@ -29,7 +29,8 @@ export interface ConnectOptions {
   readonly dialer?: Dialer;
 }
 
-const [EVENT_XID, PING_XID] = [-1, -2];
+const EVENT_XID = -1;
+const PING_XID = -2;
 const out = new JuteWriter();
 const bytesOf = (data: string | Uint8Array | null) => (typeof data === "string" ? Buffer.from(data) : data);
 
@@ -68,7 +69,8 @@ export class ZooClient {
       greeted,
       client.closed.then(() => Promise.reject(new Error("connection lost"))),
     ]);
-    const [, granted] = [reader.int(), reader.int()];
+    reader.int(); // the protocol version
+    const granted = reader.int();
     client.session = {
       timeoutMs: granted,
       id: reader.source.slice(reader.at, (reader.at += 8)),
@@ -140,11 +142,15 @@ export class ZooClient {
         continue;
       }
       this.onFrame();
-      const [xid, zxid, error, eventCount] = [body.int(), body.long(), body.int(), this.events.length];
+      const xid = body.int();
+      const zxid = body.long();
+      const error = body.int();
+      const eventCount = this.events.length;
       if (xid !== EVENT_XID)
         (xid === PING_XID ? this.#pings : this.#waiting).shift()?.resolve({ error, zxid, body, eventCount });
       else {
-        const [type] = [body.int(), body.int()];
+        const type = body.int();
+        body.int(); // the state
         this.events.push(`${type} ${body.string()}`);
         this.onEvent();
       }

@@ -29,7 +29,8 @@ import { brokerFlags, services } from "../../support/node/services.ts";
 import { Program } from "../../support/programs/process.ts";
 import { adminAt, producerAt } from "../../support/testing/clients.ts";
 
-const [machine, path] = [services(), newPaths()];
+const machine = services();
+const path = newPaths();
 const NEWEST = { backup: null, timeMs: null, offsets: new Map(), isStandalone: false };
 afterEach(() => Program.killAll());
 
@@ -80,14 +81,16 @@ let stopped: Promise<{ dir: string; backups: string; timeMs: number }> | undefin
 /** A copy of a stopped machine's directory, and its backup. The records `bn` came after `timeMs`. */
 async function stoppedMachine(): Promise<{ dir: string; backups: string; timeMs: number }> {
   stopped ??= (async () => {
-    const [node, backups] = [await threeBrokers(), path()];
+    const node = await threeBrokers();
+    const backups = path();
     const timeMs = await moment();
     await produce(node, "b");
     await stop(node);
     await command("backup", node.dir, backups);
     return { dir: node.dir, backups, timeMs };
   })();
-  const [made, dir] = [await stopped, path()];
+  const made = await stopped;
+  const dir = path();
   cpSync(made.dir, dir, { recursive: true });
   return { ...made, dir };
 }
@@ -95,11 +98,13 @@ async function stoppedMachine(): Promise<{ dir: string; backups: string; timeMs:
 test(
   "a backup under transactions restores to a machine that serves them whole",
   async () => {
-    const [node, backups] = [await threeBrokers(), path()];
+    const node = await threeBrokers();
+    const backups = path();
     await node.says("topics --create --topic ledger --replica-assignment 1:2,2:3,3:1");
     await using undecided = await producerAt([node.address], { transactionalId: "undecided" });
     await (await undecided.transaction()).send({ topic: "ledger", messages: [{ partition: 1, value: "open" }] });
-    let [committed, isOver] = [0, false];
+    let committed = 0;
+    let isOver = false;
     await using producer = await producerAt([node.address], { transactionalId: "writer" });
     const writing = (async () => {
       for (; !isOver; committed++) {
@@ -147,7 +152,9 @@ test(
 test(
   "a replica that moves to a broker that the pass has left behind is in the backup",
   async () => {
-    const [node, backups, file] = [await threeBrokers(), path(), path()];
+    const node = await threeBrokers();
+    const backups = path();
+    const file = path();
     writeFileSync(file, JSON.stringify({ version: 1, partitions: [{ topic: "t", partition: 2, replicas: [1] }] }));
     const move = async (): Promise<void> => {
       await node.says(`reassign --execute --reassignment-json-file ${file}`);
@@ -178,7 +185,8 @@ test(
 test(
   "one target takes the backups of one, three and one brokers, and each restores its own",
   async () => {
-    const [node, backups] = [machine(), path()];
+    const node = machine();
+    const backups = path();
     await node.start();
     await node.says("topics --create --topic t --partitions 3");
     const outputs: string[] = [];
@@ -210,7 +218,9 @@ test(
 test(
   "a machine that is restored rejoins its cluster",
   async () => {
-    const [first, second, backups] = [machine(), machine(), path()];
+    const first = machine();
+    const second = machine();
+    const backups = path();
     await first.start();
     await second.start(...first.join, ...brokerFlags(2));
     await first.says("topics --create --topic t --replica-assignment 1:2,3:1,2:3");
@@ -229,7 +239,9 @@ test(
 test(
   "a machine's properties file names the directories of all its brokers",
   async () => {
-    const [old, fresh, backups] = [machine(), machine(), path()];
+    const old = machine();
+    const fresh = machine();
+    const backups = path();
     const propertiesOf = ({ dir }: Machine): string[] => [`log.dirs=${dir}/a,${dir}/b`, `metadata.log.dir=${dir}/meta`];
     const start = (node: Machine) =>
       node.start(...brokerFlags(2), ...propertiesOf(node).flatMap((each) => ["--set", each]));
@@ -278,7 +290,8 @@ test(
 test(
   "an interrupted restore does not start, and the next leaves none of its brokers",
   async () => {
-    const [{ backups }, node] = [await stoppedMachine(), machine()];
+    const { backups } = await stoppedMachine();
+    const node = machine();
     await withBackups(backups, "read", SILENT, async (tools) => {
       // Two brokers are complete, and only the marker of the first is left to remove.
       const disk = systemDisk({ readOnly: false });
@@ -302,7 +315,9 @@ test(
 test(
   "a restore fills a broker's linked directory only if that is empty",
   async () => {
-    const [{ backups }, dir, disk] = [await stoppedMachine(), path(), path()];
+    const { backups } = await stoppedMachine();
+    const dir = path();
+    const disk = path();
     for (const each of [disk, `${dir}/millrace.brokers`]) mkdirSync(each, { recursive: true });
     symlinkSync(disk, slotDir(dir, 2));
     writeFileSync(`${disk}/precious`, "");
@@ -347,7 +362,8 @@ test(
 test(
   "--keep spares the backup of a further broker whose records were lost and written over",
   async () => {
-    const [node, backups] = [await threeBrokers(), path()];
+    const node = await threeBrokers();
+    const backups = path();
     await command("backup", node.dir, backups);
     await stop(node);
     // The partition begins anew, as after a lost disk, and then moves to the first broker.
@@ -385,7 +401,9 @@ test(
 test(
   "format does not found a new cluster around the brokers of an old one",
   async () => {
-    const [{ dir }, fresh, config] = [await stoppedMachine(), path(), path()];
+    const { dir } = await stoppedMachine();
+    const fresh = path();
+    const config = path();
     mkdirSync(fresh);
     renameSync(`${dir}/millrace.brokers`, `${fresh}/millrace.brokers`);
     writeFileSync(config, `log.dirs=${fresh}\n`);

@@ -17,7 +17,8 @@ const path = newPaths();
 async function transact(node: Node, writer: string, acknowledged: number[], isOver: () => boolean) {
   await using producer = await producerAt(node.brokers, { transactionalId: writer });
   for (let attempt = 1; !isOver(); attempt++) {
-    const [number, aborts] = [acknowledged.length, attempt % 5 === 0];
+    const number = acknowledged.length;
+    const aborts = attempt % 5 === 0;
     await node.append("input", ["x"]);
     const transaction = await producer.transaction();
     const value = `${writer} ${aborts ? "aborted" : number}`;

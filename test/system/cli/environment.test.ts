@@ -119,16 +119,12 @@ test.each([
 );
 
 test("with the image's variables, a JAAS file and the log.dirs of --config are used", async () => {
-  const [jaas, config, client, dir] = [
-    join(root, "jaas"),
-    join(root, "config"),
-    join(root, "client"),
-    join(root, "configured"),
-  ];
-  const [plain, address] = [
-    "org.apache.kafka.common.security.plain.PlainLoginModule required",
-    `127.0.0.1:${freePort()}`,
-  ];
+  const jaas = join(root, "jaas");
+  const config = join(root, "config");
+  const client = join(root, "client");
+  const dir = join(root, "configured");
+  const plain = "org.apache.kafka.common.security.plain.PlainLoginModule required";
+  const address = `127.0.0.1:${freePort()}`;
   writeFileSync(jaas, `KafkaServer { ${plain} user_app="secret"; };`);
   writeFileSync(config, `log.dirs=${dir}\nlisteners=SASL_PLAINTEXT://${address}\nsasl.enabled.mechanisms=PLAIN`);
   writeFileSync(
@@ -156,7 +152,8 @@ test("with the image's variables, a JAAS file and the log.dirs of --config are u
 }, 300_000);
 
 test("declared topics exist when the broker is ready, and one that cannot is reported", async () => {
-  const [port, dir] = [String(freePort()), join(root, "declared")];
+  const port = String(freePort());
+  const dir = join(root, "declared");
   const serve = [process.execPath, MAIN, "serve", "--dir", dir, "--port", port, "--page-port", "off"];
   for (const list of ["orders:3:1:compact,wide:1:2", "orders:5:1"]) {
     const node = Program.start([...serve, "--create-topics", list]);
@@ -169,7 +166,8 @@ test("declared topics exist when the broker is ready, and one that cannot is rep
 }, 300_000);
 
 test("--write-config replaces only a file of its own, and creates no data directory", async () => {
-  const [file, dir] = [join(root, "written.properties"), join(root, "unused")];
+  const file = join(root, "written.properties");
+  const dir = join(root, "unused");
   const write = (): Promise<RunResult> =>
     run([process.execPath, MAIN, "serve", "--from-environment", "--write-config", file], {
       env: { KAFKA_LOG_DIRS: dir },
@@ -192,7 +190,8 @@ const CAN_NOTIFY = hasProgram("systemd-notify") && hasProgram("python3");
 test.skipIf(!CAN_NOTIFY).each(["broker", "controller"])(
   "systemd is told when a %s is ready",
   async (role) => {
-    const [socket, address] = [join(root, `${role}.socket`), `127.0.0.1:${freePort()}`];
+    const socket = join(root, `${role}.socket`);
+    const address = `127.0.0.1:${freePort()}`;
     const systemd = Program.start(["python3", "-c", HEARS, socket]);
     await systemd.waitFor(/listens/, 120_000);
     const ofRole =

@@ -135,7 +135,8 @@ test(
     const broker = await Millrace.start({ dataDir: join(stage.root, "sasl"), hasListeners: true, args });
     try {
       const login = `${module} username="alice" password="secret";`;
-      const [jaas, file] = [join(stage.root, "client.jaas"), join(stage.root, "sasl.properties")];
+      const jaas = join(stage.root, "client.jaas");
+      const file = join(stage.root, "sasl.properties");
       writeFileSync(jaas, `KafkaClient { ${login} };`);
       writeFileSync(file, "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n");
       const at = ["--bootstrap-server", broker.address, "--command-config", file];

@@ -31,7 +31,8 @@ test.each([
 ])("backup refuses the target %s", (target, reason) => expectRefusal(["backup", world.dataDir, target], reason));
 
 test("restore refuses such names on both sides, and in log.dirs", async () => {
-  const [backups, config] = [join(world.root, "backups"), join(world.root, "server.properties")];
+  const backups = join(world.root, "backups");
+  const config = join(world.root, "server.properties");
   await printed(["backup", world.dataDir, backups]);
   writeFileSync(config, "log.dirs=~/data\n");
   await expectRefusal(["restore", backups, "~/data"], "~ was not expanded");

@@ -20,7 +20,8 @@ async function scrape(port: number): Promise<string> {
 }
 
 test("records, offsets and lag are on the page", async () => {
-  const [port, healthPort] = [freePort(), freePort()];
+  const port = freePort();
+  const healthPort = freePort();
   const broker = Program.start([
     process.execPath,
     MAIN,

@@ -21,7 +21,8 @@ const BY_COORDINATOR = { "segment.index.bytes": 4_096 };
 async function written(isClosed: boolean, config = {}) {
   const dir = mkdtempSync(join(root, "data-"));
   await using db = await openDatabase(dir);
-  const [orders, outbox] = [await db.topic("orders"), await db.topic("outbox", { config })];
+  const orders = await db.topic("orders");
+  const outbox = await db.topic("outbox", { config });
   for (const value of ORDERS)
     await db.atomic().append(orders, { key: value, value }).append(outbox, { value }).commit();
   await (await orders.position("reader")).save((await orders.get("order 3."))!);
@@ -46,7 +47,8 @@ function flip(path: string, text: string) {
 
 async function use(dir: string) {
   await using db = await openDatabase(dir, { logger: { ...SILENT_LOGGER } });
-  const [orders, outbox] = [await db.topic("orders"), await db.topic("outbox")];
+  const orders = await db.topic("orders");
+  const outbox = await db.topic("outbox");
   await orders.position("reader");
   await db.atomic().append(orders, { value: "new" }).append(outbox, { value: "new" }).commit();
   return (await Array.fromAsync(orders.read())).map(({ offset, value }) => [offset, value]);
@@ -134,7 +136,8 @@ test("--partition can name a removed directory", async () => {
 });
 
 test("the metadata of one cluster does not decide about the directory of another", async () => {
-  const [one, other] = [await written(true), await written(true)];
+  const one = await written(true);
+  const other = await written(true);
   truncateSync(join(other, "orders-0", SEGMENT), 70);
   expect((await millrace(["recover", "--accept-loss", one, other])).error).toContain("different nodes");
   await expect(use(other)).rejects.toMatchObject(DAMAGED);

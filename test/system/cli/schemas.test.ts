@@ -227,7 +227,8 @@ test("a copy to another registry finds each line's schema there, and never takes
     await new Rest(from.registryUrl!).register("t-value", schema);
     await printed(["produce", ...on(from)], "{}\n");
   }
-  const [lines, target] = [await read(from), new Rest(to.registryUrl!)];
+  const lines = await read(from);
+  const target = new Rest(to.registryUrl!);
   await target.register("other-value", avroRecord("Other", "old"));
   expect((await millrace(["produce", ...on(to), "--from-json"], lines)).error).toContain("register it under t-value");
   for (const schema of versions) await target.register("t-value", schema);

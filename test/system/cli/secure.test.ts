@@ -97,7 +97,8 @@ test("the files that it makes fit together, also after --renew while the broker 
 
 test("the next start in the same folder uses them, and so do commands that name no broker", async () => {
   const here = { cwd: mkdtempSync(join(root, "here-")) };
-  const [command, port] = [[process.execPath, MAIN], String(freePort())];
+  const command = [process.execPath, MAIN];
+  const port = String(freePort());
   await mustRun([...command, "secure", "--port", port], here);
   const broker = Program.start([...command, "serve", "--port", port], here);
   await broker.waitFor(/--command-config secure\/client.properties/, 60_000);

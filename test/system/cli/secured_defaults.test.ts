@@ -49,7 +49,9 @@ function withSasl(port: number): string[] {
 test(
   "/metrics names topics and groups only to a scraper with the token",
   async () => {
-    const [port, metricsPort, token] = [freePort(), freePort(), "a-token-that-is-made-up"];
+    const port = freePort();
+    const metricsPort = freePort();
+    const token = "a-token-that-is-made-up";
     await serve([...withSasl(port), "--metrics-port", String(metricsPort)], { MILLRACE_METRICS_TOKEN: token });
     const login = Object.entries(credentials("PLAIN", "node", "n")).map(([name, value]) => `${name}=${value}`);
     const client = fileOf("security.protocol=SASL_PLAINTEXT", ...login);

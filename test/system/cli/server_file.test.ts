@@ -127,7 +127,9 @@ test("--add-scram takes the quotes of Kafka's manual off", async () => {
 }, 60_000);
 
 test("the top of a new volume is served, checked and restored into, and lost+found stays", async () => {
-  const [dir, backup, restored] = [world.newFolder(), world.newFolder(), world.newFolder()];
+  const dir = world.newFolder();
+  const backup = world.newFolder();
+  const restored = world.newFolder();
   for (const volume of [dir, restored]) mkdirSync(join(volume, "lost+found"), { recursive: true });
   for (let start = 0; start < 2; start++) {
     const serving = world.serve("--dir", dir, "--port", "0", ...OFF);

@@ -31,7 +31,8 @@ os.execv(sys.argv[2], sys.argv[2:])
 test.skipIf(process.platform !== "linux" || Bun.which("python3") === null).each(["pipe", "terminal", "socket"])(
   "a broker starts and stops cleanly although the reader of its %s has stalled",
   async (kind) => {
-    const [dir, health] = [join(root, kind), freePort()];
+    const dir = join(root, kind);
+    const health = freePort();
     const serve = [process.execPath, MAIN, "serve", "--port", "0", "--dir", dir, "--health-port", String(health)];
     await using broker = Bun.spawn(["python3", "-c", WITH_FULL_OUTPUT, kind, ...serve], { stdin: "ignore" });
     const probe = () => fetch(`http://127.0.0.1:${health}/readyz`, { signal: AbortSignal.timeout(1_000) });

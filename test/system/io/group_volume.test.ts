@@ -5,7 +5,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { MAIN } from "../../support/cli/harness.ts";
 
-const [FIRST_USER, SECOND_USER, GROUP] = [1_000_670_000, 1_000_680_000, 1_000_690_000];
+const FIRST_USER = 1_000_670_000;
+const SECOND_USER = 1_000_680_000;
+const GROUP = 1_000_690_000;
 const volume = mkdtempSync(join(tmpdir(), "millrace-volume-"));
 afterAll(() => rmSync(volume, { recursive: true }));
 

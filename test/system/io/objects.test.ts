@@ -18,7 +18,8 @@ describe("a folder", () => objectContract(() => new FolderStore(path(), new Syst
 describe("the simulated bucket", () => objectContract(() => new SimulatedBucket().clientOf("test", new SystemClock())));
 
 test("a folder is written and listed while other keys in it come and go", async () => {
-  const [store, source] = [new FolderStore(path(), new SystemRandom()), bytesSource(new Uint8Array(1))];
+  const store = new FolderStore(path(), new SystemRandom());
+  const source = bytesSource(new Uint8Array(1));
   await store.put("stays", source);
   const repeat = async (step: () => Promise<void>) => {
     for (let round = 0; round < 150; round++) await step();
@@ -45,7 +46,8 @@ describe("an S3 server that misbehaves", () => {
       hostname: "127.0.0.1",
       port: 0,
       async fetch(request) {
-        const [{ pathname, search }, body] = [new URL(request.url), await request.bytes()];
+        const { pathname, search } = new URL(request.url);
+        const body = await request.bytes();
         asked.push(`${request.method} ${pathname}${search}`);
         if (body.length > 0)
           expect(request.headers.get("content-md5")).toBe(createHash("md5").update(body).digest("base64"));
@@ -131,7 +133,8 @@ describe("an S3 server that misbehaves", () => {
     expect(s3.asked.at(-1)).toBe("DELETE /b/k?uploadId=u%261");
   });
 
-  const [four, six] = [bytesSource(Buffer.from("four")), bytesSource(Buffer.from("sixsix"))];
+  const four = bytesSource(Buffer.from("four"));
+  const six = bytesSource(Buffer.from("sixsix"));
   const always = (response: Responder) => Array.from({ length: 100 }, () => response);
 
   test.each([
@@ -220,7 +223,8 @@ describe("an S3 server that misbehaves", () => {
   });
 
   test("may refuse a large body before it has read it, and then gets all of it with its length", async () => {
-    const [body, lengths] = [randomBytes(6 << 20), [] as unknown[]];
+    const body = randomBytes(6 << 20);
+    const lengths = [] as unknown[];
     let stored = Buffer.alloc(0);
     using server = Bun.serve({
       hostname: "127.0.0.1",

@@ -38,7 +38,8 @@ async function created(client: Client, names: readonly string[]): Promise<number
 }
 
 test("the controller charges an automatically created topic to the client, not to the broker", async () => {
-  const [alice, node] = [await logIn("alice", "wonder land"), await logIn("node", "n")];
+  const alice = await logIn("alice", "wonder land");
+  const node = await logIn("node", "n");
   const ops = [{ key: "controller_mutation_rate", value: 0.001, remove: false }];
   await node.call(
     { request: alterClientQuotasRequest, response: alterClientQuotasResponse },

@@ -43,7 +43,9 @@ test(
 test(
   "no backup is made of a replica without its oldest segment until the broker has fetched it again",
   async () => {
-    const [first, second, third] = [machine(), machine(), machine()];
+    const first = machine();
+    const second = machine();
+    const third = machine();
     await first.start();
     for (const node of [second, third]) await node.start(...first.join);
     await first.untilVoters(1, 2, 3);
@@ -70,12 +72,15 @@ test(
 test(
   "a second process leaves a running node's membership alone, and a voter without a controller port is silent",
   async () => {
-    const [first, second, third] = [machine(), machine(), machine()];
+    const first = machine();
+    const second = machine();
+    const third = machine();
     await first.start();
     for (const node of [second, third]) await node.start(...first.join);
     await first.untilVoters(1, 2, 3);
     const stored = () => readFileSync(`${third.dir}/cluster.properties`, "utf8");
-    const [before, brokerOnly] = [stored(), [...first.join, "--controller-port", "none"]];
+    const before = stored();
+    const brokerOnly = [...first.join, "--controller-port", "none"];
     for (const flags of [first.join, brokerOnly]) {
       expect(await machine(third.dir).refusal(...flags)).toContain("is in use by another process");
     }

@@ -7,7 +7,10 @@ import type { Machine } from "../../support/node/machines.ts";
 import { Writer } from "../../support/node/writer.ts";
 
 const machine = machines();
-const [a, b, c, d] = [machine(), machine(), machine(), machine()];
+const a = machine();
+const b = machine();
+const c = machine();
+const d = machine();
 const TWO_DISKS = ["--set", `log.dirs=${c.dir},${c.dir}-2`];
 const ALL = "consume --topic orders --from-beginning --exit-at-end";
 const idOf = ({ dir }: Machine) => metaOf(dir)!.nodeId!;

@@ -9,7 +9,8 @@ const machine = services();
 test(
   "the controller and the commands place replicas by machine.name",
   async () => {
-    const [first, ...others] = [machine(), machine(), machine(), machine()];
+    const first = machine();
+    const others = [machine(), machine(), machine()];
     await first.start("--set", "machine.name=a");
     for (const [at, node] of others.entries()) await node.start(...first.join, "--set", `machine.name=${"bab"[at]}`);
     const pairsOf = (text: string) =>
@@ -32,7 +33,9 @@ test(
 test(
   "a machine with three brokers is treated as a single node, until other machines join",
   async () => {
-    const [first, second, third] = [machine(), machine(), machine()];
+    const first = machine();
+    const second = machine();
+    const third = machine();
     await first.start(...brokerFlags(3), "--set", "machine.name=a");
     await first.says("produce --topic t", "x\n");
     await first.says("consume --topic t --group g --from-beginning --exit-at-end");
@@ -51,7 +54,8 @@ test(
 test.skipIf(!hasRelease(PREVIOUS_RELEASE))(
   "the previous release's controller stores the machine of a broker",
   async () => {
-    const [old, node] = [machine(), machine()];
+    const old = machine();
+    const node = machine();
     old.command = [process.execPath, await unpackRelease(PREVIOUS_RELEASE, machine().dir)];
     await old.start();
     await node.start(...old.join, ...brokerFlags(2), "--set", "machine.name=b");

@@ -106,7 +106,8 @@ test("every replica ends with every acknowledged record", async () => {
   for (const id of [1, 2]) {
     await produceMore();
     expect(threadsOf(id)).toContainValues(["network", "scan", "io", "sync"]);
-    const [before, producing] = [made, produceMore()];
+    const before = made;
+    const producing = produceMore();
     await until("requests are in flight", () => made > before + 60);
     await nodes.node(id).kill();
     await producing;

@@ -30,7 +30,8 @@ async function serve(dataDir: string, port: number, ...more: string[]): Promise<
 }
 
 test("a reader refuses a topic whose records a cluster member may lack", async () => {
-  const [one, two] = [join(root, "one"), join(root, "two")];
+  const one = join(root, "one");
+  const two = join(root, "two");
   {
     await using db = await openDatabase(one);
     await (await db.topic("users")).append({ key: "ann", value: "profile" });
@@ -64,7 +65,8 @@ test("a reader refuses a topic whose records a cluster member may lack", async (
 }, 180_000);
 
 test("a reader refuses a replica in another data directory of its node", async () => {
-  const [first, second] = [join(root, "first"), join(root, "second")];
+  const first = join(root, "first");
+  const second = join(root, "second");
   const [port] = freePorts(2);
   await serve(`${first},${second}`, port!);
   const at = `127.0.0.1:${port}`;

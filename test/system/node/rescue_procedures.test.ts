@@ -85,7 +85,8 @@ test(
   "static voters are restored on new addresses, and a volume that is lost after a rescue gets its vote back",
   async () => {
     const roles = ["broker,controller", "broker,controller", "broker,controller"] as const;
-    const [old, fresh] = [site(roles), site(roles)];
+    const old = site(roles);
+    const fresh = site(roles);
     await old.startAll();
     const before = clientOf(old.node(1));
     await before.says("topics --create --topic orders --replica-assignment 1:2:3 --config min.insync.replicas=2");

@@ -8,7 +8,8 @@ import { printed } from "../../support/cli/harness.ts";
 import { TIMEOUT_MS, killAll, machines } from "../../support/node/machines.ts";
 
 const machine = machines();
-const [first, second] = [machine(), machine()];
+const first = machine();
+const second = machine();
 const files = `${first.dir}-secure`;
 const CONFIG = ["--config", `${files}/server.properties`];
 
@@ -69,7 +70,8 @@ test(
 test(
   "a connection that closes during the TLS handshake is tried again until the timeout",
   async () => {
-    const [joining, keys] = [machine(), `${first.dir}-closing`];
+    const joining = machine();
+    const keys = `${first.dir}-closing`;
     await printed(["secure", keys, "--host", "localhost"]);
     let connections = 0;
     await using server = createServer((socket) => socket.once("data", () => (connections++, socket.destroy())));

@@ -10,7 +10,8 @@ const nodes = new Nodes(["broker,controller", "broker"]);
 afterAll(() => nodes.remove());
 
 test("SIGTERM during the reopening ends with the clean shutdown marker and exit code 0", async () => {
-  const [first, second] = [nodes.node(1), nodes.node(2)];
+  const first = nodes.node(1);
+  const second = nodes.node(2);
   await first.start();
   second.start().catch(() => {}); // its controller may be gone before it is ready
   await until("the reopening", () => first.log.includes("reopens its data"));

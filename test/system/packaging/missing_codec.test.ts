@@ -19,7 +19,8 @@ function installWithoutSnappyBinary(): void {
     cpSync(join(ROOT, path), join(root, path), { recursive: true });
   mkdirSync(join(root, "node_modules"));
   for (const name of readdirSync(join(ROOT, "node_modules"))) {
-    const [from, to] = [join(ROOT, "node_modules", name), join(root, "node_modules", name)];
+    const from = join(ROOT, "node_modules", name);
+    const to = join(root, "node_modules", name);
     if (name === "snappy") cpSync(from, to, { recursive: true });
     else if (name !== "@napi-rs" && !name.startsWith(".")) symlinkSync(from, to);
   }

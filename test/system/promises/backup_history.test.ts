@@ -22,7 +22,8 @@ describe.each(RELEASES.slice(4))("backups of %s", (release) => {
   const golden = unpacked(release, "backups");
 
   test("are deleted only by a node that continues their history", async () => {
-    const [manifests, restored] = [join(golden.dir, "manifests"), join(golden.root, "restored")];
+    const manifests = join(golden.dir, "manifests");
+    const restored = join(golden.root, "restored");
     await printed(["restore", golden.dir, restored]);
     // A restored directory has no history until it is served.
     await withClient(restored, (client) => createTopic(client, "later", 1));

@@ -26,7 +26,8 @@ describe.each(RELEASES.slice(3))("a database of %s", (release) => {
   test("accepts conditional and atomic writes", async () => {
     await using database = await openDatabase(golden.dir);
     const accounts = await database.topic("accounts");
-    const [record, condition] = [{ key: "grace", value: "new" }, { ifLastOffset: golden.found.keys["grace"]!.latest }];
+    const record = { key: "grace", value: "new" };
+    const condition = { ifLastOffset: golden.found.keys["grace"]!.latest };
     const position = await accounts.position("atomic");
     await database.atomic().append(accounts, record, condition).save(position, golden.found.accounts).commit();
     expect(await accounts.get("grace")).toMatchObject(record);

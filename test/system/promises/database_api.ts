@@ -108,7 +108,8 @@ async function useFollowers(numbers: Topic<number>): Promise<void> {
   const stop = new AbortController();
   const options: FollowOptions = { from: numbers.endOffset(), signal: stop.signal };
   const follower = numbers.follow(options);
-  const [next, many] = [follower.next(), Array.fromAsync(numbers.followMany({ from: 4, limit: 2, batchSize: 1 }))];
+  const next = follower.next();
+  const many = Array.fromAsync(numbers.followMany({ from: 4, limit: 2, batchSize: 1 }));
   await numbers.append({ value: 5 });
   same((await next).value?.value, 5);
   same(

@@ -40,7 +40,8 @@ async function grow(release: string, root: string, out: string): Promise<void> {
 
 /** The second backup is incremental, and taken while the broker runs. */
 async function backUp(release: string, root: string, out: string): Promise<void> {
-  const [data, backups] = [join(root, "data"), join(root, "backups")];
+  const data = join(root, "data");
+  const backups = join(root, "backups");
   const run = (args: readonly string[], input = ""): void => {
     const ran = Bun.spawnSync([process.execPath, join(release, "engine/cli/main.ts"), ...args], {
       stdin: Buffer.from(input),

@@ -14,7 +14,9 @@ import type { FeatureInventory } from "./feature_contents.ts";
 import { FixedService } from "./fixed_service.ts";
 import { pack } from "./golden.ts";
 
-const [ACCEPT, RELEASE, REJECT] = [1, 2, 3];
+const ACCEPT = 1;
+const RELEASE = 2;
+const REJECT = 3;
 
 /** The queue needs two replicas in sync, and its second broker is gone. */
 async function createBlockedQueue(release: string, root: string, node: FixedService): Promise<void> {

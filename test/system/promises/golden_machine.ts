@@ -12,7 +12,8 @@ import { pack } from "./golden.ts";
 import { MACHINE, TWO_BROKERS, fillMachine, writeRound } from "./machine_contents.ts";
 
 async function record(release: string, root: string, out: string): Promise<void> {
-  const [dir, backups] = [join(root, "machine"), join(root, "backups")];
+  const dir = join(root, "machine");
+  const backups = join(root, "backups");
   const backUp = () => mustRun([process.execPath, join(release, "engine/cli/main.ts"), "backup", dir, backups]);
   await using service = await FixedService.start(release, dir, MACHINE, TWO_BROKERS);
   await fillMachine(service, dir);

@@ -27,7 +27,8 @@ function tier(release: string, dir: string): Promise<TieredInventory> {
 /** Copies the objects of a full and an incremental backup to `dir`. Resolves to the values in the topic "t". */
 async function backUp(release: string, dir: string): Promise<string[]> {
   await using s3 = await new Seaweed().start();
-  const [data, values] = [`${dir}-data`, ["full", "incremental"]];
+  const data = `${dir}-data`;
+  const values = ["full", "incremental"];
   const millrace = [process.execPath, join(release, "engine/cli/main.ts")];
   await withBroker(
     release,

@@ -17,7 +17,8 @@ const HOUR = 3_600_000;
 async function write(release: string, dir: string): Promise<void> {
   const { openDatabase } = (await import(join(release, "engine/embed/index.ts"))) as Library;
   await using database = await openDatabase(dir);
-  const [queue, results] = [await database.queue<string>("q"), await database.topic("results")];
+  const queue = await database.queue<string>("q");
+  const results = await database.topic("results");
   const headersOf = (value: string) => ({ headers: { of: value } });
   const add = (value: string, options = {}) => queue.add(value, { ...headersOf(value), ...options });
   const fail = () => Promise.reject("it has failed");

@@ -39,7 +39,8 @@ async function controlRoutes(main: string): Promise<string[]> {
 
 async function metricNames(main: string): Promise<string[]> {
   const dir = mkdtempSync(join(tmpdir(), "millrace-surface-"));
-  const [port, healthPort] = [String(freePort()), String(freePort())];
+  const port = String(freePort());
+  const healthPort = String(freePort());
   const program = Program.start([
     process.execPath,
     main,

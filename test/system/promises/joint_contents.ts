@@ -35,7 +35,8 @@ export async function fillLedger(database: Database): Promise<void> {
 
 /** One joint commit: it adds, changes and deletes keys, appends to a second topic, and moves a position. */
 export async function transfer(database: Database, number: number): Promise<void> {
-  const [accounts, audit] = [await database.topic("accounts"), await database.topic("audit")];
+  const accounts = await database.topic("accounts");
+  const audit = await database.topic("audit");
   const keys = [...ODD_KEYS, `account-${number}-new`, "account-100", "account-101"];
   const changes = keys.map((key) => ({ key, value: `transfer ${number}` }));
   await database
@@ -47,7 +48,8 @@ export async function transfer(database: Database, number: number): Promise<void
 }
 
 export async function readLedger(database: Database): Promise<Ledger> {
-  const [accounts, audit] = [await database.topic("accounts"), await database.topic("audit")];
+  const accounts = await database.topic("accounts");
+  const audit = await database.topic("audit");
   return {
     accounts: await Array.fromAsync(accounts.keys(), async (key) => [key, (await accounts.get(key))?.value] as const),
     history: await Array.fromAsync(accounts.read({ key: "édith" }), ({ value }) => value),

@@ -20,7 +20,8 @@ import type {
 } from "millrace";
 
 const root = process.argv[2]!;
-const [dir, backups] = [join(root, "data"), join(root, "backups")];
+const dir = join(root, "data");
+const backups = join(root, "backups");
 
 async function useEntries(database: Database): Promise<void> {
   const users = await database.topic<number | null>("users");
@@ -36,7 +37,8 @@ async function useEntries(database: Database): Promise<void> {
 }
 
 async function useChecks(database: Database): Promise<void> {
-  const [users, events] = [await database.topic<number>("users"), await database.topic<string>("events")];
+  const users = await database.topic<number>("users");
+  const events = await database.topic<string>("events");
   const write = (key: string, options: CheckOptions, value: string) =>
     database.atomic().check(users, key, options).append(events, { value }).commit();
   await write("b", { ifLastOffset: 3, partition: 0 }, "first");

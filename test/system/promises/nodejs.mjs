@@ -24,7 +24,8 @@ const EXPORTS = {
 };
 
 for (const [entry, names] of Object.entries(EXPORTS)) {
-  const [imported, required] = [await import(entry), createRequire(import.meta.url)(entry)];
+  const imported = await import(entry);
+  const required = createRequire(import.meta.url)(entry);
   for (const name of names) {
     assert.equal(typeof imported[name], "function", name);
     assert.equal(required[name], imported[name], name);

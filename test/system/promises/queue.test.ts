@@ -20,7 +20,8 @@ describe.each(["ce08cac2", ...RELEASES.slice(7)])("a queue of %s", (release) => 
       expect(await checkDatabase(golden.dir)).toEqual([]);
       const clock = new MovedClock(golden.found.writtenMs);
       await using database = await openOn(golden.dir, {}, { ...systemMachine(undefined), clock });
-      const [queue, results] = [await database.queue<string>("q"), await database.topic("results")];
+      const queue = await database.queue<string>("q");
+      const results = await database.topic("results");
       expect(await Array.fromAsync(queue.dead())).toMatchObject([
         { id: "1 attempts/é", value: "dead", headers: { of: "dead" }, attempts: 1, error: "it has failed" },
       ]);

@@ -42,7 +42,8 @@ describe.each(RELEASES.slice(3))("a directory of %s with unwritten tails", (rele
   });
 
   test("a broker restores them to the segments, and appends after them", async () => {
-    const [dir, { count }] = [copy("served"), golden.found];
+    const dir = copy("served");
+    const { count } = golden.found;
     await withClient(dir, async (client) => {
       for (const partition of PARTITIONS) await produce(client, TOPIC, partition, [valueAt(partition, count)]);
     });
@@ -56,7 +57,8 @@ describe.each(RELEASES.slice(3))("a directory of %s with unwritten tails", (rele
   });
 
   test("a backup contains them", async () => {
-    const [backups, restored] = [join(golden.root, "backups"), join(golden.root, "restored")];
+    const backups = join(golden.root, "backups");
+    const restored = join(golden.root, "restored");
     await command("backup", copy("backed-up"), backups);
     await command("restore", backups, restored);
     await expectRecords(restored, golden.found.count, false);

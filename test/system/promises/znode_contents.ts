@@ -9,7 +9,10 @@ export interface ZnodeInventory {
   readonly sessions: readonly { parent: string; id: string; password: string }[];
 }
 
-const [EPHEMERAL, SEQUENTIAL, CONTAINER, WITH_TTL] = [1, 2, 4, 5];
+const EPHEMERAL = 1;
+const SEQUENTIAL = 2;
+const CONTAINER = 4;
+const WITH_TTL = 5;
 /** The maximum TTL, about 34 years. */
 const TTL_MS = 2 ** 40 - 1;
 

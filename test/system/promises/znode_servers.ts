@@ -48,7 +48,8 @@ export class ZnodeServers {
 
   /** Writes the server's files, and returns its arguments. */
   #configure(index: number): string[] {
-    const [dir, config] = [join(this.#root, `node-${index + 1}`), `${this.#root}-${index + 1}.cfg`];
+    const dir = join(this.#root, `node-${index + 1}`);
+    const config = `${this.#root}-${index + 1}.cfg`;
     const lines = [
       `clientPort=${this.#clientPorts[index]}`,
       "clientPortAddress=127.0.0.1",

@@ -20,7 +20,8 @@ test("a dead-letter queue works after the command in its refusal, and the level 
 test("a removed controller is unregistered after the command in the refusal", async () => {
   await using site = new Site();
   await site.startJoined(3);
-  const [node, removed] = [site.node(1), site.node(3)];
+  const node = site.node(1);
+  const removed = site.node(3);
   await site.create("orders", "1:2");
   await removed.stop();
   const remove = "millrace quorum remove-controller --controller-id 3 --unregister";

@@ -48,7 +48,9 @@ test("a reader that finds a segment in conflict with the journal reads all recor
 test("a partition that was moved away from its journal is moved back, recovered and moved again", async () => {
   const dir = copy("moved");
   const other = `${dir}-2`;
-  const [dirs, home, away] = [quoted([dir, other]), join(dir, `${TOPIC}-0`), join(other, `${TOPIC}-0`)];
+  const dirs = quoted([dir, other]);
+  const home = join(dir, `${TOPIC}-0`);
+  const away = join(other, `${TOPIC}-0`);
   await succeeds(`millrace format --ignore-formatted ${dirs}`);
   renameSync(home, away);
   const refusal = await fails(`millrace serve --port 0 --set ${quoted([`log.dirs=${dir},${other}`])}`);

@@ -137,7 +137,8 @@ test("the first node has founded another cluster on its new disk, and is brought
   await using site = new Site();
   await site.startJoined(3);
   await site.create("orders", "1:2:3,3:2:1", 2);
-  const [first, second] = [site.node(1), site.node(2)];
+  const first = site.node(1);
+  const second = site.node(2);
   await second.stop();
   await first.lose();
   await first.start();

@@ -12,7 +12,9 @@ const JOIN = /`millrace serve (--join HOST:PORT)`/;
 
 /** Starts a new controller in one of the two ways that its first start names, and returns its id. */
 async function addVoter(site: Site, advice: string, role: Role, way: "format" | "join"): Promise<number> {
-  const [first, broker, node] = [site.node(1), site.node(2), site.add()];
+  const first = site.node(1);
+  const broker = site.node(2);
+  const node = site.add();
   site.configure(node, role, { [match(advice, SERVERS)]: `127.0.0.1:${first.port + 1}` });
   const config = quoted([site.configOf(node)]);
   const placeholders = { FILE: config, ID: metaOf(first.dir)!.clusterId!, "HOST:PORT": broker.address };
@@ -33,7 +35,8 @@ test.concurrent.each(sampled(CLUSTERS))(
   async (name, start) => {
     await using site = new Site();
     await start(site);
-    const [first, lost] = [site.node(1), site.node(3)];
+    const first = site.node(1);
+    const lost = site.node(3);
     await site.create("orders", "3:2:1");
     await site.create("single", "2");
     await first.succeeds(commandIn(await first.until("cluster", /has one replica/), "topics"));
@@ -76,7 +79,8 @@ test.each([
 ] as const)("a quorum of %s gets the voters that it lacks, and then survives a lost disk", async (_, roles) => {
   await using site = new Site();
   await site.startStatic(roles);
-  const [first, broker] = [site.node(1), site.node(2)];
+  const first = site.node(1);
+  const broker = site.node(2);
   await site.create("orders", "2", 1, broker);
   const advice = await broker.until("cluster", /is the only controller/);
   await broker.succeeds(commandIn(advice, "quorum upgrade"));

@@ -14,7 +14,8 @@ import { ZooClient } from "../../support/zookeeper/client.ts";
 test("a reassignment that waits for a broker is joined by another, and verified again when that is back", async () => {
   await using site = new Site(2);
   await site.startJoined(2, "--set", "broker.session.timeout.ms=120000");
-  const [first, second] = [site.node(1), site.node(2)];
+  const first = site.node(1);
+  const second = site.node(2);
   await site.create("orders", "1");
   await site.create("shared", "1:2");
   await site.create("more", "1");
@@ -66,7 +67,8 @@ testUsuallyIf(false)("the only node with znodes is removed with the flag in the 
   for (let count = 0; count < 2; count++) await site.add(...first.join).start();
   await first.untilVoters(1, 2, 3);
   await site.create("orders", "2:3");
-  const [remove, via] = ["millrace cluster remove 1 --fewer-replicas", site.node(2)];
+  const remove = "millrace cluster remove 1 --fewer-replicas";
+  const via = site.node(2);
   await via.succeeds(`${remove} ${flagsIn(await via.fails(remove), /or add (--\S+)/).join(" ")}`);
   await via.untilVoters(2, 3);
   await site.expectServed(undefined, via);

@@ -11,7 +11,8 @@ import { CLUSTERS, Site } from "../../support/remedies/site.ts";
 const FIRST = "00000000000000000000";
 
 describe.each(CLUSTERS)("%s", (name, start) => {
-  const [onStatic, onJoined] = [testUsuallyIf(name !== "--join"), testUsuallyIf(name === "--join")];
+  const onStatic = testUsuallyIf(name !== "--join");
+  const onJoined = testUsuallyIf(name === "--join");
   const site = new Site(2);
   beforeAll(() => start(site));
   afterAll(() => site[Symbol.asyncDispose]());
@@ -24,7 +25,8 @@ describe.each(CLUSTERS)("%s", (name, start) => {
   }
 
   onStatic("a replica in which only check finds corruption is rebuilt as the manual says", async () => {
-    const [node, steps] = [site.node(3), manual("operate/repair-data.md", "Rebuild a replica")];
+    const node = site.node(3);
+    const steps = manual("operate/repair-data.md", "Rebuild a replica");
     await site.create("orders", "3:2:1", 2);
     await node.stop();
     flipBit(node.pathOf("orders-0"), site.acknowledged.get("orders-0")![0]!);
@@ -140,7 +142,8 @@ describe.each(CLUSTERS)("%s", (name, start) => {
     });
 
     onStatic("the manual's salvage continues with the damaged replica's readable records", async () => {
-      const [node, [, last]] = [site.node(3), await stopAhead("kept")];
+      const node = site.node(3);
+      const [, last] = await stopAhead("kept");
       site.giveUp("kept-0", last);
       cutAt(node.pathOf("kept-0"), last);
       const placeholders = { "TOPIC-N": "kept-0", "DIR...": quoted(node.dirs) };

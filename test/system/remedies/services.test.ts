@@ -23,7 +23,8 @@ async function register(port: number, subject: string, type: string): Promise<st
 
 test("the registry's topic is made compacted, released and deleted, and its old ids are skipped", async () => {
   await using site = new Site();
-  const [node, port] = [site.add(), freePort()];
+  const node = site.add();
+  const port = freePort();
   const registry = ["--registry-port", String(port)];
   await node.start();
   await node.says("topics --create --topic _schemas --config cleanup.policy=delete");
@@ -46,7 +47,8 @@ test("the registry's topic is made compacted, released and deleted, and its old 
 
 test("a node that has lost its only znodes starts with an empty tree as its message says", async () => {
   await using site = new Site();
-  const [node, znodes] = [site.add(), ["--zookeeper-port", String(freePort())]];
+  const node = site.add();
+  const znodes = ["--zookeeper-port", String(freePort())];
   await node.start(...znodes);
   await site.create("orders", "1");
   await node.stop();

@@ -139,7 +139,9 @@ describe.each([1, 2])("a single node with %d data directories", (dirCount) => {
 
 test("format refuses directories that it cannot take the ids from, or that belong to another node", async () => {
   await using site = new Site();
-  const [one, other, unformatted] = [site.add(), site.add(), join(site.root, "new")];
+  const one = site.add();
+  const other = site.add();
+  const unformatted = join(site.root, "new");
   await Promise.all([one.start(), other.start()]);
   const format = (...args: string[]): Promise<string> => fails(`millrace format ${quoted(args)}`);
   expect(await format(one.dir, unformatted)).toContain("go with --ignore-formatted alone");

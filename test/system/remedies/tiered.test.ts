@@ -14,7 +14,8 @@ const CONFIGS = ["remote.storage.enable=true", "segment.bytes=1048576", "local.r
 const LINE_COUNT = 1_200;
 
 const site = new Site();
-const [store, backups] = [join(site.root, "store"), join(site.root, "backups")];
+const store = join(site.root, "store");
+const backups = join(site.root, "backups");
 const node = site.add(...SOON, "--remote", store);
 afterAll(() => site[Symbol.asyncDispose]());
 

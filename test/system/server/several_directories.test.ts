@@ -167,7 +167,8 @@ test("a replica is moved by AlterReplicaLogDirs, also when the broker is killed 
 }, 60_000);
 
 test("metadata.log.dir apart from log.dirs holds the metadata log and no partition", async () => {
-  const [data, meta] = [newFolder(), newFolder()];
+  const data = newFolder();
+  const meta = newFolder();
   const file = join(root, "apart.properties");
   writeFileSync(file, `log.dirs=${data}\nmetadata.log.dir=${meta}\n`);
   const { client, serving } = await start(file);

@@ -86,7 +86,8 @@ test("the web UI and a share group read remote offsets", async () => {
 });
 
 test("an embedded log offloads its segments, and reads them by offset and by time after a restart", async () => {
-  const [dir, root] = [path(), path()];
+  const dir = path();
+  const root = path();
   const open = () =>
     openLog({
       dir,
@@ -120,7 +121,9 @@ test("an embedded log offloads its segments, and reads them by offset and by tim
 });
 
 test("a relative store folder stays where it was when the log was opened", async () => {
-  const [before, after, started] = [path(), path(), process.cwd()];
+  const before = path();
+  const after = path();
+  const started = process.cwd();
   for (const folder of [before, after]) mkdirSync(folder, { recursive: true });
   try {
     process.chdir(before);
@@ -144,7 +147,8 @@ test("a relative store folder stays where it was when the log was opened", async
 });
 
 test("a store that is away shows in the metrics and in /health until it is back", async () => {
-  const [remote, port] = [path(), freePort()];
+  const remote = path();
+  const port = freePort();
   const broker = await Millrace.start({
     dataDir: path(),
     args: ["--remote", remote, "--health-port", String(port), ...SOON],
@@ -166,7 +170,9 @@ test("a store that is away shows in the metrics and in /health until it is back"
 });
 
 test("a backup holds the local part, and the restored node reads the rest from the store", async () => {
-  const [args, backups, restored] = [["--remote", path(), ...SOON], path(), path()];
+  const args = ["--remote", path(), ...SOON];
+  const backups = path();
+  const restored = path();
   const broker = await Millrace.start({ dataDir: path(), args });
   await offloaded(broker.address);
   expect(JSON.parse(await command("backup", broker.dataDir, backups, "--json")).addedBytes).toBeLessThan(2.5e6);
@@ -180,7 +186,8 @@ test("a backup holds the local part, and the restored node reads the rest from t
 });
 
 test("backup --verify says when the store lacks a segment that the backup needs", async () => {
-  const [remote, backups] = [path(), path()];
+  const remote = path();
+  const backups = path();
   const broker = await Millrace.start({ dataDir: path(), args: ["--remote", remote, ...SOON] });
   await offloaded(broker.address);
   await command("backup", broker.dataDir, backups);
@@ -196,7 +203,8 @@ test("backup --verify says when the store lacks a segment that the backup needs"
 });
 
 test("a backup says what only the store has, and spares an older one while the store lacks that", async () => {
-  const [remote, backups] = [path(), path()];
+  const remote = path();
+  const backups = path();
   const broker = await Millrace.start({ dataDir: path(), args: ["--remote", remote, ...SOON] });
   const topic = await new TieredTopic(broker).create();
   await topic.produce(LINES.slice(0, 10));
@@ -215,7 +223,8 @@ test("a backup says what only the store has, and spares an older one while the s
 });
 
 test("--adopt keeps a topic tiered, with a last partition that only the store has", async () => {
-  const [dataDir, args] = [path(), ["--remote", path(), ...SOON]];
+  const dataDir = path();
+  const args = ["--remote", path(), ...SOON];
   const broker = await Millrace.start({ dataDir, args });
   await offloaded(broker.address);
   await printed(["topics", "-b", broker.address, "--topic", "t", "--alter", "--partitions", "2"]);
@@ -271,7 +280,8 @@ test("only the cluster that was given --take-over becomes the owner, although an
   await offloaded(lost.broker.address);
   await lost.broker.kill();
   const note = `${store}/millrace/topics/${readdirSync(`${store}/millrace/topics`)[0]}`;
-  const [drill, heir] = [await start(), await start()];
+  const drill = await start();
+  const heir = await start();
   expect((await recover(drill)).out).toContain("recovered read-only");
   expect((await recover(heir)).out).toContain("recovered read-only");
 

@@ -30,7 +30,8 @@ async function responsesTo(requests: Uint8Array): Promise<number> {
 test(
   "strangers of every kind keep nobody out, and leave nothing behind",
   async () => {
-    const [clock, dir] = [new LeapingClock(), mkdtempSync(join(tmpdir(), "millrace-keys-"))];
+    const clock = new LeapingClock();
+    const dir = mkdtempSync(join(tmpdir(), "millrace-keys-"));
     running = await startSecured(
       {
         ...identityProvider(dir).propertiesFor("both"),

@@ -37,7 +37,9 @@ afterEach(async () => {
 
 function world(address?: StoreAddress) {
   const dir = mkdtempSync(join(tmpdir(), "millrace-transfers-"));
-  const [root, warnings, faults] = [join(dir, "store"), [] as string[], [] as DiskFault[]];
+  const root = join(dir, "store");
+  const warnings = [] as string[];
+  const faults = [] as DiskFault[];
   mkdirSync(root);
   const disk = Object.assign(systemDisk({ readOnly: false }), {
     report: (fault: DiskFault) => void faults.push(fault),
@@ -52,7 +54,8 @@ function world(address?: StoreAddress) {
   for (let at = 0; at < BATCHES; at++) bytes.writeBigInt64BE(BigInt(at), at * BATCH_BYTES);
   const segment = { path: join(dir, "0.log"), sizeBytes: bytes.length, epochs: [], from: 0, upTo: BATCHES };
   writeFileSync(segment.path, bytes);
-  const [from, upTo] = [2 as Offset, 4 as Offset];
+  const from = 2 as Offset;
+  const upTo = 4 as Offset;
   const place = { position: from * BATCH_BYTES, length: 2 * BATCH_BYTES, from, upTo };
   return {
     bytes,
@@ -144,7 +147,8 @@ test.skipIf(process.platform !== "linux")(
   "close waits for an upload to end, leaves no file open, and refuses later calls",
   async () => {
     const { dir, disk, segment, transfers } = world();
-    const [waiting, response] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const waiting = Promise.withResolvers<void>();
+    const response = Promise.withResolvers<void>();
     let asked = 0;
     const permit = () => (asked++ === 0 ? allow() : (waiting.resolve(), response.promise));
     const upload = failureOf(transfers.putSegment("0.log", segment, { disk, permit }));

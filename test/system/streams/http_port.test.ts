@@ -84,7 +84,8 @@ test("flags that cannot be honoured are refused", async () => {
 
 test("a secured node applies its TLS, logins, ACLs and quotas, also to tokens", async () => {
   await using place = newDirectory();
-  const [folder, port] = [`${place.target}-secure`, freePort()];
+  const folder = `${place.target}-secure`;
+  const port = freePort();
   await millrace(["secure", folder, "--dir", place.target, "--port", String(port), "--host", "localhost"]);
   const admin = async (...args: string[]) =>
     expect(await millrace([...args, "--command-config", join(folder, "client.properties")])).toMatchObject({ code: 0 });
@@ -110,7 +111,9 @@ test("a secured node applies its TLS, logins, ACLs and quotas, also to tokens", 
   for (const user of ["writer", "reader"]) await alter(user, "SCRAM-SHA-512=[password=secret]");
   await grant("--add", "writer", "Read", "Write", "Delete");
   await grant("--add", "reader", "Read");
-  const [writer, reader, nobody] = [as("writer"), as("reader"), requestsTo(url, send)];
+  const writer = as("writer");
+  const reader = as("reader");
+  const nobody = requestsTo(url, send);
 
   expect(url).toStartWith("https://");
   expect(await statusOf(writer.put("chat/a", "1", { "stream-ttl": "600" }))).toBe(201);

@@ -24,8 +24,10 @@ const AUTHORIZED = settings({
 });
 const EMPTY = { partition: null, key: null, value: null, headers: [] };
 const BOB = { action: "add", principal: "User:bob", host: "*", permission: "allow", pattern: "literal" } as const;
-let [alice, bob]: Site[] = [];
-let [registry, orderId] = ["", 0];
+let alice: Site;
+let bob: Site;
+let registry = "";
+let orderId = 0;
 
 const acl = (change: Partial<AclChange>, acceptsLockout = false) => ({
   ...BOB,
@@ -38,7 +40,8 @@ const acl = (change: Partial<AclChange>, acceptsLockout = false) => ({
 const first = (topic: string, offset = 0) => ({ topic, partition: 0, offset });
 
 async function exported(topic: string, query: Partial<ExportQuery>): Promise<string> {
-  let [text, rest]: [string, ExportQuery["rest"]] = ["", null];
+  let text: string = "";
+  let rest: ExportQuery["rest"] = null;
   while (rest?.length !== 0) {
     const found: Exported = await alice.call("export", { ...QUERY, topic, format: "raw", columns: [], ...query, rest });
     [text, rest] = [(text || found.head) + found.text, found.rest];
@@ -63,7 +66,8 @@ afterAll(async () => {
 
 test("the overview counts the topics that the list shows", async () => {
   await alice.commit("makes-an-internal-topic", "orders", [0]);
-  const [{ partitions, topics }, list] = [await alice.call("overview", { since: 0 }), await alice.call("topics", LIST)];
+  const { partitions, topics } = await alice.call("overview", { since: 0 });
+  const list = await alice.call("topics", LIST);
   expect([topics, partitions]).toEqual([list.total, list.rows.reduce((sum, row) => sum + row.partitions, 0)]);
 });
 
@@ -249,7 +253,8 @@ describe("schemas", () => {
       external.url.origin,
       ...AUTHORIZED,
     ]);
-    const [admin, user] = [await site.as("alice", "wonder land"), await site.as("bob", 'b"ob')];
+    const admin = await site.as("alice", "wonder land");
+    const user = await site.as("bob", 'b"ob');
     await admin.create("t");
     await admin.write("t", [[{ value: withId(1, ORDER_BYTES) }]]);
     expect(await admin.call("messages", { ...QUERY, topic: "t" })).toMatchObject({

@@ -19,7 +19,9 @@ import type { Site } from "../../support/ui/site.ts";
 setDefaultTimeout(WAIT_MS);
 const root = mkdtempSync(join(tmpdir(), "millrace-page-"));
 const HELLO = { partition: null, key: null, value: "hello", headers: [] };
-let [site, alice, bob]: Site[] = [];
+let site: Site;
+let alice: Site;
+let bob: Site;
 let program: Program;
 
 beforeAll(async () => {

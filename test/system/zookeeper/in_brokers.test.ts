@@ -13,7 +13,10 @@ import { ZooClient, fourLetters } from "../../support/zookeeper/client.ts";
 
 const EPHEMERAL = 1;
 const machine = machines();
-const [a, b, c, d] = [machine(), machine(), machine(), machine()];
+const a = machine();
+const b = machine();
+const c = machine();
+const d = machine();
 const ports = new Map([a, b, c, d].map((each) => [each, freePort()]));
 const folderOf = ({ dir }: Machine) => `${dir}/__cluster_metadata-1`;
 const start = (node: Machine, ...flags: string[]) => node.start("--zookeeper-port", String(ports.get(node)), ...flags);
@@ -39,7 +42,8 @@ let first: ZooClient;
 test(
   "znodes are refused at their share of state.memory.bytes, until some are deleted or shrink",
   async () => {
-    const [node, port] = [machine(), freePort()];
+    const node = machine();
+    const port = freePort();
     writeFileSync(`${node.dir}.properties`, "state.memory.bytes=1048576\n");
     await node.start("--zookeeper-port", String(port), "--config", `${node.dir}.properties`);
     await eventually(

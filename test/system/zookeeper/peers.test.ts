@@ -36,7 +36,8 @@ test.skipIf(!hasRelease(PREVIOUS_RELEASE))(
   `an ensemble of ${PREVIOUS_RELEASE} upgrades one server at a time, and one goes back`,
   async () => {
     await using ensemble = new Ensemble("millrace", 3);
-    const [now, before] = [ensemble.entry, await unpackRelease(PREVIOUS_RELEASE, join(ensemble.root, "release"))];
+    const now = ensemble.entry;
+    const before = await unpackRelease(PREVIOUS_RELEASE, join(ensemble.root, "release"));
     ensemble.entry = before;
     await ensemble.start();
     const names = ["zookeeper"];

@@ -65,7 +65,8 @@ test("dump prints the tree of a running server, and the records of its files wit
 
 test("a restore has the tree of its time, no session, and a zxid that old clients accept, each time", async () => {
   await using server = await new Ensemble("millrace", 1).start();
-  const [backups, client] = [join(server.root, "backups"), await ZooClient.connect(server.ports[0]!)];
+  const backups = join(server.root, "backups");
+  const client = await ZooClient.connect(server.ports[0]!);
   await client.create("/early");
   await client.create("/held", "", EPHEMERAL);
   const { time } = JSON.parse(await says("backup", dataOf(server), backups, "--json"));
@@ -91,7 +92,8 @@ test("a restore has the tree of its time, no session, and a zxid that old client
 
 test("a restored server of an ensemble catches up; with --standalone the others take its tree", async () => {
   await using ensemble = await new Ensemble("millrace", 3).start();
-  const [backups, client] = [join(ensemble.root, "backups"), await ZooClient.connect(ensemble.ports[0]!)];
+  const backups = join(ensemble.root, "backups");
+  const client = await ZooClient.connect(ensemble.ports[0]!);
   await client.create("/saved");
   await says("backup", dataOf(ensemble), backups);
   await client.create("/later");

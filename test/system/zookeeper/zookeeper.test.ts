@@ -15,7 +15,8 @@ import { until } from "../../support/programs/until.ts";
 import { ZooClient, fourLetters } from "../../support/zookeeper/client.ts";
 import { Ensemble } from "../../support/zookeeper/ensemble.ts";
 
-const [EPHEMERAL, SEQUENTIAL] = [1, 2];
+const EPHEMERAL = 1;
+const SEQUENTIAL = 2;
 const alone = (settings = {}) => new Ensemble("millrace", 1, settings).start();
 const connect = (ensemble: Ensemble, at = 0, options = {}) => ZooClient.connect(ensemble.ports[at]!, options);
 
@@ -44,7 +45,8 @@ describe("one server", () => {
 
   test("a silent session expires with its ephemerals, and no sooner; containers and TTLs are reaped", async () => {
     await using server = await alone({ minSessionTimeout: 1_500, "znode.container.checkIntervalMs": 50 });
-    const [watcher, holder] = [await connect(server), await connect(server, 0, { timeoutMs: 1 })];
+    const watcher = await connect(server);
+    const holder = await connect(server, 0, { timeoutMs: 1 });
     await holder.call(Op.CREATE_CONTAINER, (out) => out.string("/locks").buffer(null).acl(OPEN_ACL).int(4));
     await holder.call(Op.CREATE_TTL, (out) => out.string("/brief").buffer(null).acl(OPEN_ACL).int(5).long(1));
     const lastSentMs = performance.now();
@@ -104,7 +106,8 @@ describe("one server", () => {
 
   test("damaged and oversized requests cost their own connection, and the log stays readable", async () => {
     await using server = await alone();
-    const [random, ops] = [new SeededRandom(1), Object.values(Op)];
+    const random = new SeededRandom(1);
+    const ops = Object.values(Op);
     const pieces = [
       (out: JuteWriter) => out.string("/a"),
       (out: JuteWriter) => out.acl(OPEN_ACL),

@@ -2,7 +2,8 @@ import { expect, test } from "bun:test";
 import { LogOutput } from "../../../engine/tools/shell/log_output.ts";
 
 test("a stalled reader gets the first MiB in order, and then the count of the other lines", async () => {
-  const [taken, dropped] = [[] as number[], [] as number[]];
+  const taken = [] as number[];
+  const dropped = [] as number[];
   const stall = Promise.withResolvers<void>();
   const write = (line: Uint8Array) => (taken.push(line[0]!) === 1 ? stall.promise : null);
   const output = new LogOutput(write, (lines) => dropped.push(lines));

@@ -57,7 +57,9 @@ test("joined scrapes have each metric once, the broker's label on every sample, 
 describe("the hint about a full event loop", () => {
   /** Each phase is some seconds with the cores that the loop and the process use, and those that are idle. */
   function warningsOf(cores: number, ...phases: [seconds: number, loop: number, process: number, idle: number][]) {
-    const [clock, warnings, used] = [new ManualClock(), [] as unknown[], { loop: 0, process: 0, idle: 0 }];
+    const clock = new ManualClock();
+    const warnings = [] as unknown[];
+    const used = { loop: 0, process: 0, idle: 0 };
     const logger = { ...SILENT_LOGGER, warn: (...line: unknown[]) => void warnings.push(line) };
     const meter = { cores, loopMs: () => used.loop, processMs: () => used.process, idleMs: () => used.idle };
     watchLoop(new Lifetime(clock), clock, logger, meter);

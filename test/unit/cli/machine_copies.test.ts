@@ -32,7 +32,8 @@ function putBack(copy: string, dir: string): void {
 
 describe.each(["millrace.brokers/2", "orders-0"])("with %s on another disk", (name) => {
   function linked() {
-    const [dir, target] = [formatted(), formatted(2)];
+    const dir = formatted();
+    const target = formatted(2);
     mkdirSync(dirname(`${dir}/${name}`), { recursive: true });
     symlinkSync(target, `${dir}/${name}`);
     noteLinks(dir, (text) => expect.unreachable(text));
@@ -61,7 +62,8 @@ describe.each(["millrace.brokers/2", "orders-0"])("with %s on another disk", (na
 
 describe("ages", () => {
   async function machine() {
-    const [first, second] = [formatted(1), formatted(2)];
+    const first = formatted(1);
+    const second = formatted(2);
     const stamps = new AgeStamps(new ManualClock());
     const run = () => stamps.advance([first, second]);
     const outdated = () => outdatedTexts(disk, [[first], [second]]).map((text) => text.split(" ")[0]);

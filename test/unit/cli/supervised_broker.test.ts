@@ -9,7 +9,8 @@ test("a broker that is silent for a minute is killed and restarted, and one that
   const clock = new ManualClock();
   const processes: { isSilent: boolean; isKilled: boolean }[] = [];
   const spawn = (onMessage: (message: never) => void) => {
-    const [state, ended] = [{ isSilent: false, isKilled: false }, Promise.withResolvers<string>()];
+    const state = { isSilent: false, isKilled: false };
+    const ended = Promise.withResolvers<string>();
     processes.push(state);
     const send = ({ kind, question }: { kind: string; question?: string }) => {
       const reply = (message: object) => queueMicrotask(() => onMessage(message as never));

@@ -3,7 +3,8 @@ import { BlockCache } from "../../../engine/database/keys/runs/block_cache.ts";
 import { Chance } from "../../support/chance.ts";
 
 test("over many laps, a block is either intact or reported as gone, and the newest stay", () => {
-  const [cache, chance] = [new BlockCache(256), new Chance(1)];
+  const cache = new BlockCache(256);
+  const chance = new Chance(1);
   expect(cache.startOf(cache.add(new Uint8Array(17)))).toBe(-1);
   const added = [];
   for (let id = 1; id < 256; id++) {

@@ -7,7 +7,9 @@ import { RecordingLogger, TickingClock, append, createTopics, openStore, topic }
 const CHECK_MS = 250;
 
 async function watched() {
-  const [disk, clock, logger] = [simulatedDisk(), new TickingClock(NOW), new RecordingLogger()];
+  const disk = simulatedDisk();
+  const clock = new TickingClock(NOW);
+  const logger = new RecordingLogger();
   const store = await openStore({ disk, clock });
   await createTopics(store, topic("t"));
   await append(store.partitions.find("t", 0)!, "record");

@@ -14,14 +14,17 @@ function cluster(registered: number[], errors: Record<number, number | null>, ma
     wallMs: () => (TRUE_MS + time.elapsedMs + errors[1]!) as TimestampMs,
     monotonicMs: () => time.elapsedMs as MonotonicMs,
   };
-  const [expiry, reports] = [new ExpiryClock(clock, true), new ClockReports(clock, 1)];
+  const expiry = new ExpiryClock(clock, true);
+  const reports = new ClockReports(clock, 1);
   const machines = new Map(registered.map((id) => [id, machineOf(id)]));
   const after = (ms: number) => {
     time.elapsedMs += ms;
     const nowMs = TRUE_MS + time.elapsedMs;
     for (const [id, error] of Object.entries(errors)) reports.take(Number(id), error === null ? null : nowMs + error);
     expiry.hear(clusterTimeOf(clusterTimeFields(reports.clusterTime(() => machines))));
-    const [earliest, latest, stamp] = [expiry.earliestMs(), expiry.latestMs(), expiry.stampMs()];
+    const earliest = expiry.earliestMs();
+    const latest = expiry.latestMs();
+    const stamp = expiry.stampMs();
     return { earliest: earliest - nowMs, latest: latest - nowMs, stamp: stamp - nowMs, doubt: expiry.doubt()?.kind };
   };
   return { after, errors, scheduleError: () => expiry.scheduleMs() - TRUE_MS - time.elapsedMs };

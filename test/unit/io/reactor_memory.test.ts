@@ -28,7 +28,8 @@ function receive(pool: SlabPool, inbox: Inbox, tellsNeeds = true) {
 withReactor("a slab is filled again only after its last byte is no longer needed", () => {
   const pool = new SlabPool(calls!);
   const inbox = new Inbox(pool);
-  const [first, second] = [receive(pool, inbox), receive(pool, inbox)];
+  const first = receive(pool, inbox);
+  const second = receive(pool, inbox);
   expect([first.isView, second.isView]).toEqual([true, true]);
   inbox.giveBack(101);
   expect([first.slab, second.slab]).not.toContain(pool.take());
@@ -110,7 +111,8 @@ withReactor("a pinned slab outlasts its loan, and is reused after the last pin",
 
 test("a job pins long views of receive buffers until it is cleared, and copies the rest", () => {
   const job = new SendJob(new JobResources(10));
-  const [long, short] = [new ReceiveBuffer(new Uint8Array(4096)), new ReceiveBuffer(new Uint8Array(4095))];
+  const long = new ReceiveBuffer(new Uint8Array(4096));
+  const short = new ReceiveBuffer(new Uint8Array(4095));
   for (const bytes of [long.bytes, short.bytes, new Uint8Array(5000)]) job.addBytes(bytes, 0, bytes.length);
   expect([long.pins, short.pins, job.uncopiedBytes, job.sendBytes]).toEqual([2, 1, 4096, 4096 + 4095 + 5000]);
   job.clear();

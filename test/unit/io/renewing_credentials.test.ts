@@ -6,7 +6,8 @@ import { ManualClock } from "../../support/manual_clock.ts";
 const MINUTE = 60_000;
 
 function world(lifeMs: number | null) {
-  const [clock, source] = [new ManualClock(), { lookups: 0, hangs: false }];
+  const clock = new ManualClock();
+  const source = { lookups: 0, hangs: false };
   const credentials = new RenewingCredentials((): Promise<IssuedCredentials> => {
     const accessKeyId = `key${++source.lookups}`;
     const expiration = lifeMs === null ? undefined : new Date(clock.wallMs() + lifeMs);

@@ -57,7 +57,8 @@ test("inline fsyncs give the event loop a turn after each millisecond", async ()
 test("small writebacks come one at a time with pauses, and large ones at once", () => {
   let nowMs = 0;
   const pace = new SyncPace(false, () => nowMs);
-  const [one, other] = [new DirtyRun(), new DirtyRun()];
+  const one = new DirtyRun();
+  const other = new DirtyRun();
   const writesBack = (run: DirtyRun, atMs: number, bytes = MIB) => {
     nowMs = atMs;
     return pace.wrote(run, run.end, run.end + bytes);

@@ -25,10 +25,8 @@ describe("the text of an Avro schema", () => {
   });
 
   test("is normalized by sorting attributes and aliases", () => {
-    const [one, other] = [
-      avro({ ...record([]), b: 1, a: 2, aliases: ["Y", "X"] }),
-      avro({ ...record([]), a: 2, b: 1, aliases: ["X", "Y"] }),
-    ];
+    const one = avro({ ...record([]), b: 1, a: 2, aliases: ["Y", "X"] });
+    const other = avro({ ...record([]), a: 2, b: 1, aliases: ["X", "Y"] });
     expect(one.text).not.toBe(other.text);
     expect(one.normalizedText()).toBe(other.normalizedText());
   });
@@ -66,7 +64,8 @@ test.each([
 const decimal = (precision: number, scale: number) => ({ type: "bytes", logicalType: "decimal", precision, scale });
 const fixedDecimal = (scale: number) => ({ ...decimal(9, scale), type: "fixed", name: "F", size: 8 });
 const long = (logicalType: string) => ({ type: "long", logicalType });
-const [MILLIS, MICROS] = [long("timestamp-millis"), long("timestamp-micros")];
+const MILLIS = long("timestamp-millis");
+const MICROS = long("timestamp-micros");
 
 test.each<[string, unknown, unknown, string[]]>([
   ["another scale", decimal(9, 2), decimal(9, 4), ["TYPE_MISMATCH"]],

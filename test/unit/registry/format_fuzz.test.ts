@@ -58,7 +58,8 @@ function fuzz(name: string, round: (random: SeededRandom, note: (input: string) 
     name,
     () => {
       const random = new SeededRandom(SEED);
-      let [accepted, input] = [0, ""];
+      let accepted = 0;
+      let input = "";
       try {
         for (let count = 0; count < ROUNDS; count++) accepted += Number(round(random, (text) => (input = text)));
       } catch (error) {

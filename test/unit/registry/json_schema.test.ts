@@ -2,7 +2,8 @@ import { describe, expect, test } from "bun:test";
 import { DataError } from "../../../engine/registry/formats/schema.ts";
 import { jsonSchema, problemTypes, sourceOf } from "../../support/registry/schemas.ts";
 
-const [STRING, NUMBER] = [{ type: "string" }, { type: "number" }];
+const STRING = { type: "string" };
+const NUMBER = { type: "number" };
 const DRAFT_4 = { $schema: "http://json-schema.org/draft-04/schema#" };
 const DRAFT_2020 = { $schema: "https://json-schema.org/draft/2020-12/schema" };
 

@@ -40,7 +40,8 @@ test.each<[string, object, object, boolean]>([
   expect(jsonSchema(reader).problemsReading(jsonSchema(writer)).length === 0).toBe(isCompatible);
 });
 
-const [DATE, NULL] = [{ ...TEXT, format: "date" }, { type: "null" }];
+const DATE = { ...TEXT, format: "date" };
+const NULL = { type: "null" };
 const SHORT = { ...TEXT, maxLength: 3 };
 const needing = (name: string) => ({ type: "object", properties: { [name]: TEXT }, required: [name] });
 const only = (name: string, more = {}) => closed({ [name]: TEXT, ...more }, { required: [name] });

@@ -14,12 +14,14 @@ const MIB = 1 << 20;
 const DAY_MS = 86_400_000;
 
 async function open(bytes = MIB, disk: SimulatedDisk = simulatedDisk(), more: Record<string, string> = {}) {
-  const [clock, logger] = [new TickingClock(NOW), new RecordingLogger()];
+  const clock = new TickingClock(NOW);
+  const logger = new RecordingLogger();
   const properties = { ...STATE_PROPERTIES, "flush.mode": "os", "state.memory.bytes": String(bytes), ...more };
   const store = await openStore({ disk, clock, logger, properties });
   const coordinators = Coordinators.of({ store, clock, logger, codecs, random: new CountingRandom(1000) });
   coordinators.start();
-  const [make, memory] = [new StateMakers(store, coordinators), store.environment.stateMemory];
+  const make = new StateMakers(store, coordinators);
+  const memory = store.environment.stateMemory;
   /** Some work waits for a timer of 0 ms. */
   const done = async <Result>(work: Promise<Result>): Promise<Result> => {
     let isDone = false;

@@ -45,7 +45,8 @@ test("the variables that Kubernetes sets for Services are no properties", () => 
 });
 
 test("a mounted server.properties is read or refused, in the image only", () => {
-  const [apache, bitnami] = ["/mnt/shared/config/server.properties", "/bitnami/kafka/config/server.properties"];
+  const apache = "/mnt/shared/config/server.properties";
+  const bitnami = "/bitnami/kafka/config/server.properties";
   const other = "/etc/kafka/kafka.properties";
   expect(mountedConfig(fakeHost(IN_IMAGE, { [apache]: "" }))).toBe(apache);
   expect(mountedConfig(fakeHost(IN_IMAGE, { [bitnami]: "" }))).toBe(bitnami);
@@ -58,7 +59,8 @@ test("a mounted server.properties is read or refused, in the image only", () => 
 });
 
 describe("the image's data directory", () => {
-  const [OWN, CONFLUENT] = ["/var/lib/millrace", "/var/lib/kafka/data"];
+  const OWN = "/var/lib/millrace";
+  const CONFLUENT = "/var/lib/kafka/data";
   const MOUNTED = { "/proc/self/mounts": `/dev/sda ${OWN} ext4 rw 0 0\n/dev/sda ${CONFLUENT} ext4 rw 0 0\n` };
   const dataIn = (...dirs: string[]): Texts => Object.fromEntries(dirs.map((dir) => [`${dir}/meta.properties`, ""]));
 
@@ -141,7 +143,8 @@ describe("a JAAS file", () => {
   });
 
   test("is refused with the image's open default listener, and a warning with a chosen one", () => {
-    const [variables, warn] = [{ KAFKA_OPTS: OPTIONS, MILLRACE_DEFAULT_LISTENERS: "PLAINTEXT://h:1" }, mock()];
+    const variables = { KAFKA_OPTS: OPTIONS, MILLRACE_DEFAULT_LISTENERS: "PLAINTEXT://h:1" };
+    const warn = mock();
     expect(() => jaasFileProperties(environmentProperties(variables), fakeHost(variables, FILES), warn)).toThrow(
       "no listener uses it",
     );

@@ -36,7 +36,8 @@ test("concurrent and repeated lookups share one request", async () => {
 });
 
 test("an expired schema is fetched again, and is kept only while the registry is unavailable", async () => {
-  let [nowMs, response] = [0, { status: 200, body: JSON.stringify({ schema: '"int"' }) }];
+  let nowMs = 0;
+  let response = { status: 200, body: JSON.stringify({ schema: '"int"' }) };
   const stepped = Object.assign(new SystemClock(), { monotonicMs: () => nowMs });
   const client = new RegistryClient(async () => response, stepped);
   const found = await client.schemaById({ id: 1 });

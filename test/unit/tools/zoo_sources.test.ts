@@ -12,11 +12,11 @@ type Texts = Record<string, string>;
 
 const root = mkdtempSync(join(tmpdir(), "millrace-zoo-sources-"));
 afterAll(() => rmSync(root, { recursive: true }));
-const [CONFIG, JAVA_ENV, JAAS] = [join(root, "zoo.cfg"), join(root, "java.env"), join(root, "jaas")];
-const [USERS, REQUIRED] = [
-  `-Djava.security.auth.login.config=${JAAS}`,
-  "-Dzookeeper.sessionRequireClientSASLAuth=true",
-];
+const CONFIG = join(root, "zoo.cfg");
+const JAVA_ENV = join(root, "java.env");
+const JAAS = join(root, "jaas");
+const USERS = `-Djava.security.auth.login.config=${JAAS}`;
+const REQUIRED = "-Dzookeeper.sessionRequireClientSASLAuth=true";
 
 function load(variables: Texts, files: Texts = {}, lines = ""): ZooConfig {
   const text = `dataDir=/d\nclientPort=1\n${lines}`;

@@ -10,7 +10,8 @@ import { permits } from "../../../engine/zookeeper/tree/acl.ts";
 import { JuteWriter } from "../../../engine/zookeeper/wire/jute.ts";
 import { OPEN_ACL, Op } from "../../../engine/zookeeper/wire/protocol.ts";
 
-const [EPOCH, NOW] = [1 as LeaderEpoch, 1_000 as TimestampMs];
+const EPOCH = 1 as LeaderEpoch;
+const NOW = 1_000 as TimestampMs;
 
 function apply(state: ZnodeState, ...entries: Uint8Array[]): ZnodeState {
   state.apply([stampRaftBatch(encodeFrames(entries, NOW, scans().crc32c), state.zxid, EPOCH)]);
@@ -35,7 +36,8 @@ const names = ({ tree }: ZnodeState) =>
   [...tree.get("/")!.children!].map(({ path }) => path.slice(1)).filter((name) => name !== "zookeeper");
 
 test("a write that is repeated, or overtakes an earlier one, is ignored", () => {
-  const [first, second] = [request(0, create("/a", 2)), request(1, create("/b", 2))];
+  const first = request(0, create("/a", 2));
+  const second = request(1, create("/b", 2));
   expect(names(apply(new ZnodeState(), attach(0, 0), second, first, first, second, second))).toEqual([
     "a0000000000",
     "b0000000001",
@@ -61,7 +63,8 @@ test("a damaged entry changes nothing; one of a later release is refused", () =>
 
 test("a snapshot holds the state of its beginning, whatever is applied while it is written", () => {
   const build = () => apply(new ZnodeState(), attach(0, 0), request(0, create("/a")), request(1, create("/own", 1)));
-  const [state, loaded] = [build(), new ZnodeState()];
+  const state = build();
+  const loaded = new ZnodeState();
   const batches = batchesOfSource(state.source(), NOW, scans().crc32c);
   apply(state, request(2, create("/a/b")), encodeEntry({ kind: "expire", session: 1 }));
   finishNow(loaded.prepare(Buffer.concat([...batches]), { endOffset: 3 as Offset, epoch: EPOCH }))();
@@ -83,7 +86,8 @@ test("a long ACL is gone through once for a client, however often it is asked ab
       return (looks++, "ip");
     },
   };
-  const [acl, identities] = [[entry], [{ scheme: "ip", id: "10.1.2.3" }]];
+  const acl = [entry];
+  const identities = [{ scheme: "ip", id: "10.1.2.3" }];
   expect(permits(acl, 1, identities)).toBe(true);
   const once = looks;
   expect([permits(acl, 1, identities), permits(acl, 2, identities), looks]).toEqual([true, false, once]);

@@ -61,7 +61,8 @@ test.each([
 ])("an ensemble that secures its clients must choose sslQuorum: %s", (secured) => {
   const jaas = 'Server { x.DigestLoginModule required user_app="sesame"; };';
   const read = (text: string) => configOf(`${secured} ${text}`, { jaas });
-  const [remote, local] = ["server.1=a:1:2 server.2=b:1:2", "server.1=localhost:1:2 server.2=127.0.0.1:3:4"];
+  const remote = "server.1=a:1:2 server.2=b:1:2";
+  const local = "server.1=localhost:1:2 server.2=127.0.0.1:3:4";
   for (const open of [remote, `${remote} sslQuorum=`, `${local} quorumListenOnAllIPs=true`]) {
     expect(() => read(open)).toThrow("set sslQuorum=true");
   }
@@ -126,7 +127,8 @@ test.each(["dynamicConfigFile", "zookeeper.server.1", "server.x"])("%s is refuse
 const WITH_JAAS = "clientPort=1 java.security.auth.login.config=jaas";
 const section = (options: string, name = "Server") =>
   `${name} { org.apache.zookeeper.server.auth.DigestLoginModule required ${options}; };`;
-const [REVOKED, PRESENT] = [section('user_app="revoked"'), section('user_app="/* } #"')];
+const REVOKED = section('user_app="revoked"');
+const PRESENT = section('user_app="/* } #"');
 
 test.each([
   ["a block comment", `/* old\n${REVOKED}\n*/\n${PRESENT}`],

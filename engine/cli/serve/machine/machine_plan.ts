@@ -75,7 +75,8 @@ function planReplace(
   existing: readonly number[],
   added: readonly number[],
 ): MachinePlan["replace"] {
-  const [replaced, firstId] = [flags.number("replace"), metaOf(dir)?.nodeId];
+  const replaced = flags.number("replace");
+  const firstId = metaOf(dir)?.nodeId;
   if (replaced === undefined) {
     if (firstId !== undefined || existing.length === 0) return {};
     // An empty first broker would found a new cluster, or join as a new node.

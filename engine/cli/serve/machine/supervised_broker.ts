@@ -135,7 +135,8 @@ export class SupervisedBroker {
   /** Recovery may block a broker's loop for long, so during a start the use of the CPU counts as a sign of life. */
   #killIfSilent(running: OwnProcess<ToBroker>): Cancel {
     const { clock, logger } = this.#options;
-    let [silentPolls, isAsking] = [0, false];
+    let silentPolls = 0;
+    let isAsking = false;
     let ticks: number | null = null;
     return clock.every(POLL_MS, () => {
       if (!isAsking) void this.ask("serving").then(() => ([silentPolls, isAsking] = [0, false]));

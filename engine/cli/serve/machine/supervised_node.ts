@@ -99,7 +99,8 @@ function serveAssignment(
   }
   shareMachine(assignment.brokers);
   keepUiAddress(assignment.ui);
-  const [flags, platform] = [new Flags(assignment.flags), systemPlatform()];
+  const flags = new Flags(assignment.flags);
+  const platform = systemPlatform();
   const log = openLog(flags, platform.clock, terminal, { slot: assignment.slot });
   log.settings.problems.push(...assignment.problems);
   // systemd signals all processes of a service at once, and the supervisor decides the order in which they stop.

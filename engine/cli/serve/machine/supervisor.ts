@@ -240,7 +240,7 @@ class Supervisor implements Machine {
     const isDue = (): boolean =>
       this.brokers.some(({ slot, state }) => slot <= machine.count && state !== "removed") &&
       (machine.files.isSpreadPending || this.brokers.some(({ slot }) => slot > machine.count));
-    for (let [waitMs, told] = [RETRY_MS_MIN, ""]; !this.#lifetime.isStopped && isDue();) {
+    for (let waitMs = RETRY_MS_MIN, told = ""; !this.#lifetime.isStopped && isDue();) {
       try {
         this.#pending("its replicas are moving");
         await this.#changeCount();

@@ -142,7 +142,8 @@ export class NodeGatekeeper implements Gatekeeper {
   }
 
   async #logIn(request: Request, logins: Logins): Promise<Caller> {
-    const [header, peer] = [request.headers.get("authorization"), this.#peerOf(request)];
+    const header = request.headers.get("authorization");
+    const peer = this.#peerOf(request);
     const login = header === null ? null : await logins.loginOf(header, peer).catch(asBusy);
     if (login !== null) {
       return { principal: { type: USER, name: login.user }, login: login.credentials, isValid: login.isValid };

@@ -63,7 +63,8 @@ export class TokenSigners {
   /** Null unless the signer is valid now. */
   secretOf(id: string): Uint8Array | null {
     const { clock, store } = this.#broker;
-    const [token, settings] = [storedToken(store.image, id), tokenSettings(store.config)];
+    const token = storedToken(store.image, id);
+    const settings = tokenSettings(store.config);
     if (token === null || settings === null || this.#mechanism === undefined) return null;
     return isSigner(token, clock.wallMs()) ? tokenHmac(token, settings) : null;
   }

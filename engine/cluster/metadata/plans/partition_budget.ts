@@ -66,7 +66,8 @@ export class PartitionBudget {
     const counts = new Map<number, number>();
     for (const id of brokerIds) counts.set(id, (counts.get(id) ?? 0) + 1);
     for (const [id, count] of counts) {
-      const [total, limit] = [this.#replicasOn(id) + count, this.#limitOf(id)];
+      const total = this.#replicasOn(id) + count;
+      const limit = this.#limitOf(id);
       if (total <= limit || stateKeptIn(topic) !== null) continue;
       const text = `Broker ${id} would have ${total} replicas, and max.broker.partitions is ${limit}`;
       throw new Refusal(ErrorCode.POLICY_VIOLATION, `${text}: add brokers, or raise it if they have the memory.`);

@@ -39,7 +39,8 @@ export function recoveryOf(
   configs: ReadonlyMap<string, string>,
 ): Recovery | null {
   if (!isRecovered(request)) return null;
-  const [topicId, recoveries] = [request.recoveredId!, request.recoveries ?? 0];
+  const topicId = request.recoveredId!;
+  const recoveries = request.recoveries ?? 0;
   const refuse = (text: string): Refusal => new Refusal(ErrorCode.INVALID_REQUEST, text);
   if (configs.get("remote.storage.enable") !== "true") throw refuse("Only a tiered topic can be recovered.");
   if (recoveries < 1 || recoveries > RECOVERIES_MAX) throw refuse(`A topic can be recovered ${RECOVERIES_MAX} times.`);

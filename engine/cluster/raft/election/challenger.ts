@@ -165,7 +165,8 @@ export class Challenger {
 
   #mediates(): boolean {
     const { clock, leaderId, nodeId } = this.#options;
-    const [complaint, suspicions] = [this.#currentComplaint(), this.#suspicions];
+    const complaint = this.#currentComplaint();
+    const suspicions = this.#suspicions;
     if (complaint === null || suspicions === null || leaderId() === null) return false;
     const dueMs = suspicions.isAway(complaint.voterId) ? COMPLAINT_MS_AWAY : COMPLAINT_MS;
     const isDue = complaint.lastMs - complaint.firstMs >= dueMs;

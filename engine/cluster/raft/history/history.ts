@@ -56,7 +56,8 @@ export function relate(one: History, other: History): Relation {
 
 /** Whether both may stem from one log. Unlike `relate`, this also holds after they have forked. */
 export function haveSameOrigin(one: History, other: History): boolean {
-  const [[first], [otherFirst]] = [spansOf(one), spansOf(other)];
+  const [first] = spansOf(one);
+  const [otherFirst] = spansOf(other);
   const beginAlike = first !== undefined && isStamped(first) && first.stamp === otherFirst?.stamp;
   return beginAlike || relate(one, other) !== "foreign";
 }

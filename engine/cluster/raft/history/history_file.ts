@@ -55,7 +55,8 @@ export async function storeBeginning(disk: Disk, folder: string, nodeId: number)
   if ((await disk.statSoon(historyPath(folder))) !== null) return;
   const [segment] = listLogFiles(disk, folder).logs;
   if (segment === undefined) return;
-  const [file, bytes] = [disk.file(`${folder}/${segment}`), new Uint8Array(FIRST_BATCH_BYTES_MAX)];
+  const file = disk.file(`${folder}/${segment}`);
+  const bytes = new Uint8Array(FIRST_BATCH_BYTES_MAX);
   const outline = new LogOutline();
   try {
     const length = file.read(bytes, 0, bytes.length, 0);

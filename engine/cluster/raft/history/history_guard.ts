@@ -93,7 +93,8 @@ export class HistoryGuard {
   responded({ host, port }: ServerAddress, errorCode: number): void {
     if (errorCode !== FOREIGN_HISTORY) return;
     const { clock, failed, log, logger, voterCount } = this.#options;
-    const [address, nowMs] = [formatHostAndPort(host, port), clock.monotonicMs()];
+    const address = formatHostAndPort(host, port);
+    const nowMs = clock.monotonicMs();
     const rejected = this.#rejectedAtMs;
     for (const [each, atMs] of rejected) if (nowMs - atMs > REJECTION_MS) rejected.delete(each);
     if (!rejected.has(address)) {

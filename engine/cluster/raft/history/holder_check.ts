@@ -144,7 +144,8 @@ export class HolderCheck {
     const response = await this.#ask(server);
     if (response === null) return false;
     this.#hasPeerResponded = true;
-    const [peer, leader] = [this.#relativeIn(response), partitionOf(response)?.currentLeader];
+    const peer = this.#relativeIn(response);
+    const leader = partitionOf(response)?.currentLeader;
     if (this.#isDouble(peer)) this.#refuseDouble(server);
     else this.#refuseSplit(server, holderIn(response), leader?.leaderId);
     if (peer === null || this.#lifetime.isStopped) return true;

@@ -29,7 +29,8 @@ export type FollowerPlace =
 
 /** `epoch`: of the follower's last record; 0 when it has none. */
 export function placeOfFollower(log: LedLogView, endOffset: Offset, epoch: LeaderEpoch): FollowerPlace {
-  const [earliest, latest] = [log.snapshots[0], log.snapshots.at(-1)];
+  const earliest = log.snapshots[0];
+  const latest = log.snapshots.at(-1);
   if (earliest !== undefined && latest !== undefined) {
     const isBefore = endOffset < log.startOffset || epoch < earliest.epoch;
     const isOther = endOffset === log.startOffset && epoch !== earliest.epoch;

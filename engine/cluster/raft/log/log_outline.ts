@@ -24,7 +24,8 @@ export class LogOutline {
 
   /** Returns the batch's control records. */
   add(bytes: Uint8Array, at: number): readonly ControlRecord[] {
-    const [epoch, endOffset] = [leaderEpochOf(bytes, at), lastOffsetOf(bytes, at) + 1];
+    const epoch = leaderEpochOf(bytes, at);
+    const endOffset = lastOffsetOf(bytes, at) + 1;
     const controls = controlsOf(bytes, at);
     const change = controls.find(({ type }) => type === ControlType.LEADER_CHANGE);
     const last = this.spans.at(-1);

@@ -404,7 +404,8 @@ export class RaftLog {
     } = this.#options;
     this.history.setVoterStatus("copying");
     await this.history.persisted();
-    const [ownOffset, chosenOffset] = [this.history.committedOffset, chosen.committed[0]!.endOffset];
+    const ownOffset = this.history.committedOffset;
+    const chosenOffset = chosen.committed[0]!.endOffset;
     const keptIn = setAside(disk, this.#dir, recordFilesIn(disk, this.#dir));
     const text = "the quorum began with the data that another node imported or restored: copying that";
     logger[ownOffset > chosenOffset ? "warn" : "info"](text, { ownOffset, chosenOffset, keptIn });

@@ -27,7 +27,8 @@ export interface DigestPage {
 /** One digest of the batches as they are stored, which needs no decompression. */
 export async function digestBatches(scan: LogScan): Promise<DigestPage> {
   const digests: number[] = [];
-  let [byteCount, nextOffset] = [0, scan.to];
+  let byteCount = 0;
+  let nextOffset = scan.to;
   for await (const stored of localBatches(scan)) {
     digests.push(digestOf(stored));
     byteCount += stored.length;
@@ -75,7 +76,8 @@ function abortedBatchTest(log: LogView): (stored: Uint8Array) => boolean {
   let knownBelow = 0;
   return (stored) => {
     if ((batch.attributesOf(stored, 0) & batch.TRANSACTIONAL_BIT) === 0) return false;
-    const [offset, producer] = [batch.baseOffsetOf(stored, 0), batch.producerIdOf(stored, 0)];
+    const offset = batch.baseOffsetOf(stored, 0);
+    const producer = batch.producerIdOf(stored, 0);
     if (offset >= knownBelow) {
       knownBelow = offset + PAGE_DIGESTS_MAX;
       aborted = log.abortedTransactions(offset, knownBelow as Offset);

@@ -89,7 +89,8 @@ export class AckWatch {
   awaited(partition: Partition, endOffset: Offset, awaitsFollowers: boolean): void {
     const known = this.#samples.get(partition);
     if (known === undefined ? this.#samples.size >= SAMPLES_MAX : known.awaitsFollowers || !awaitsFollowers) return;
-    const [leadership, appendedMs] = [partition.leadership!, this.#options.clock.monotonicMs()];
+    const leadership = partition.leadership!;
+    const appendedMs = this.#options.clock.monotonicMs();
     this.#samples.set(partition, { leadership, endOffset, appendedMs, awaitsFollowers, majorityMs: null });
     this.#planTick(appendedMs);
   }

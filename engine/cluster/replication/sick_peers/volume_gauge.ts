@@ -74,7 +74,8 @@ function limitOf({ disk, samples }: History): Throughput {
 }
 
 function loadOf(samples: readonly Sample[], msMin: number): Throughput {
-  const [first, last] = [samples[0], samples.at(-1)];
+  const first = samples[0];
+  const last = samples.at(-1);
   if (first === undefined || last === undefined) return NO_THROUGHPUT;
   const ms = Math.max(msMin, last.atMs - first.atMs);
   return { bytesPerMs: (last.bytes - first.bytes) / ms, requestsPerMs: (last.requests - first.requests) / ms };

@@ -57,7 +57,9 @@ function framed(type: number, body: Uint8Array): Uint8Array {
 
 /** Returns null for a record that is not about a segment. Throws WireError. */
 export function decodeEvent(bytes: Uint8Array): MetadataEvent | null {
-  const [frame, type, version] = [bytes[0], bytes[1], bytes[2]];
+  const frame = bytes[0];
+  const type = bytes[1];
+  const version = bytes[2];
   if (frame === FRAME_VERSION && version === 0) {
     if (type === PARTITION_DELETED) return null;
     if (type === ADDED.apiKey) return addedOf(decode(ADDED, 0, bytes, FRAME_BYTES));
@@ -94,7 +96,8 @@ function partitionOf({ topicIdPartition }: ValueOf<typeof ADDED>["remoteLogSegme
 
 /** The key is Java's `Objects.hash(low half of the id, high half, partition)`. */
 export function metadataPartitionOf({ index, topicId }: PartitionId, count: number): number {
-  const [id, key] = [new Uint8Array(UUID_BYTES), new Uint8Array(4)];
+  const id = new Uint8Array(UUID_BYTES);
+  const key = new Uint8Array(4);
   uuidToBytes(topicId, id);
   const hashOfLong = (at: number): number => readInt32(id, at) ^ readInt32(id, at + 4);
   writeInt32(

@@ -38,7 +38,8 @@ export interface Lineage {
 /** How many leading items satisfy `isBefore`, which holds for a prefix. */
 export function countWhile<Item>(items: readonly Item[], isBefore: (item: Item) => boolean): number {
   if (items.length === 0 || isBefore(items.at(-1)!)) return items.length; // most searches are for the end
-  let [low, high] = [0, items.length];
+  let low = 0;
+  let high = items.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if (isBefore(items[middle]!)) low = middle + 1;

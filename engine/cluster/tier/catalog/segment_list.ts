@@ -71,7 +71,8 @@ export class SegmentList {
 
   #finish(segment: RemoteSegment): void {
     this.copying.delete(segment.id);
-    const [at, reach] = [this.#countUpTo(segment.baseOffset), this.#reach];
+    const at = this.#countUpTo(segment.baseOffset);
+    const reach = this.#reach;
     this.finished.splice(at, 0, segment);
     reach.splice(at, 0, reach[at - 1] ?? 0);
     for (let next = at; reach[next] < segment.nextOffset; next++) reach[next] = segment.nextOffset;

@@ -75,7 +75,8 @@ export class DeletedTopics {
     const lists = Map.groupBy(await this.#ledLists(fail), ({ partition }) => partition.topicId);
     for (const id of noted) await this.#disabled.examine(id).catch(fail);
     const stored = new Set([...noted, ...lists.keys()]);
-    const [{ image }, sinceMs] = [host, clock.monotonicMs()];
+    const { image } = host;
+    const sinceMs = clock.monotonicMs();
     const fresh = [...stored].filter((id) => image.topicById(id) === undefined && !this.#absent.has(id));
     const removed = removedTopics(host.environment.disk, host.dir, fresh, image.position.offset);
     for (const id of fresh)
@@ -110,7 +111,8 @@ export class DeletedTopics {
   }
 
   async #sweepTopic(topicId: Uuid, absent: Absent, lists: readonly SegmentList[]): Promise<void> {
-    const [context, catalog] = [this.#context, this.#catalog];
+    const context = this.#context;
+    const catalog = this.#catalog;
     const { logger, notes } = context;
     const note = await notes.topic(topicId).read();
     const topic = (absent.name ??= note?.name ?? lists[0]?.partition.topic);

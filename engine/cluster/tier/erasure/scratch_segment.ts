@@ -45,7 +45,8 @@ export class ScratchSegment implements BatchOutput {
   async seal(): Promise<Pick<Indexes<Uint8Array>, "offset" | "timestamp">> {
     await this.flushAt();
     this.#times.appendIfLater(...this.#largest);
-    const [offsets, times] = [this.#offsets.entries, this.#times.entries];
+    const offsets = this.#offsets.entries;
+    const times = this.#times.entries;
     return {
       offset: offsets.bytes.subarray(0, offsets.count * OFFSET_ENTRY_BYTES),
       timestamp: times.bytes.subarray(0, times.count * TIME_ENTRY_BYTES),

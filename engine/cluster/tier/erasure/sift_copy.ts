@@ -35,14 +35,17 @@ export async function withSiftedCopy(
   sifting: Sifting,
   use: (copy: NewCopy) => Promise<unknown>,
 ): Promise<boolean> {
-  const [{ segment }, { host, settings }] = [sifting, context];
+  const { segment } = sifting;
+  const { host, settings } = context;
   const folder = await downloads.cache.scratchFolder(segment.sizeBytes + 2 * settings.chunkBytes);
   const output = new ScratchSegment(folder.newFile(), segment.baseOffset, sifting.indexIntervalBytes);
   try {
     await output.file.createSoon();
     const indexes = await sift(context, downloads, sifting, { folder, output });
     if (indexes === null) return false;
-    const [{ baseOffset: from, epochs, nextOffset: upTo }, { sizeBytes }, { disk }] = [segment, output, folder];
+    const { baseOffset: from, epochs, nextOffset: upTo } = segment;
+    const { sizeBytes } = output;
+    const { disk } = folder;
     const file = { path: output.file.path, sizeBytes, from, upTo, epochs };
     // It keeps the time of the copy, which decides between overlapping ones.
     const sifted = { ...segment, id: host.environment.random.uuid(), brokerId: host.nodeId, sizeBytes };
@@ -59,9 +62,11 @@ async function sift(
   sifting: Sifting,
   { folder, output }: { readonly folder: CacheFolder; readonly output: ScratchSegment },
 ): Promise<NewCopy["indexes"] | null> {
-  const [{ guard, partition, segment }, { clock, counts, host, settings, transfers }] = [sifting, context];
+  const { guard, partition, segment } = sifting;
+  const { clock, counts, host, settings, transfers } = context;
   const keys = keysOf(settings.keyPrefix, partition, segment);
-  const [manifest, stored] = [await downloads.get(keys.manifest), await downloads.get(keys.indexes)];
+  const manifest = await downloads.get(keys.manifest);
+  const stored = await downloads.get(keys.indexes);
   const places = parseManifest(keys.manifest, manifest);
   const frames = parseFrameTable(keys.manifest, manifest, segment.sizeBytes);
   const { slices } = outlineOf({ segment, keys, places, frames }, stored, settings.chunkBytes);

@@ -67,7 +67,8 @@ export class StorePurge implements RemotePurge {
   }
 
   async purgeCopies(erasures: Erasures, found: ReadonlyMap<number, number>): Promise<void> {
-    const [{ catalog, downloads }, { history, id, log, view }] = [this.#parts, this.#replica];
+    const { catalog, downloads } = this.#parts;
+    const { history, id, log, view } = this.#replica;
     this.copiedUpTo = (await history.readCatalog()).copiedUpTo(log.localStartOffset, view, () => true);
     if (this.#leaderEpoch !== null) await this.#attempt(() => this.#purgeStore(erasures, found));
     await downloads.evictExcept(id, catalog.listOf(id).finished);
@@ -75,7 +76,8 @@ export class StorePurge implements RemotePurge {
   }
 
   async finish(purgedBelow: number | null): Promise<void> {
-    const [{ history, hold, id }, leaderEpoch] = [this.#replica, this.#leaderEpoch];
+    const { history, hold, id } = this.#replica;
+    const leaderEpoch = this.#leaderEpoch;
     if (leaderEpoch === null) return;
     if (this.copiedUpTo !== Infinity) hold.noteLocalPurge(leaderEpoch);
     history.compareAgain(this.#parts.catalog.listOf(id));
@@ -90,7 +92,8 @@ export class StorePurge implements RemotePurge {
   }
 
   async #purgeStore(erasures: Erasures, found: ReadonlyMap<number, number>): Promise<void> {
-    const [{ context }, replica] = [this.#parts, this.#replica];
+    const { context } = this.#parts;
+    const replica = this.#replica;
     await replica.confirmLeader();
     // A restart must not look for records that a rewrite has left out as deleted.
     const { view } = replica;
@@ -111,7 +114,9 @@ export class StorePurge implements RemotePurge {
 
   /** They are deleted together, so that a crash leaves a twin, which makes all of them suspects again. */
   async #replace(run: readonly RemoteSegment[], erasures: Erasures, survey: Survey, deletedBelow: number) {
-    const [{ catalog, context }, { id, view }, { absent, list }] = [this.#parts, this.#replica, survey];
+    const { catalog, context } = this.#parts;
+    const { id, view } = this.#replica;
+    const { absent, list } = survey;
     const obsolete: RemoteSegment[] = [];
     for (const segment of run) {
       if (lastEpochOf(segment) > this.#leaderEpoch!)
@@ -163,8 +168,10 @@ export class StorePurge implements RemotePurge {
   }
 
   #sift(segment: RemoteSegment, all: Erasures, deletedBelow: number, use: (copy: NewCopy) => Promise<void>) {
-    const [{ context, downloads }, { id: partition, log, view }] = [this.#parts, this.#replica];
-    const [erasures, { indexIntervalBytes }] = [erasuresFor(segment, view, all), log.config];
+    const { context, downloads } = this.#parts;
+    const { id: partition, log, view } = this.#replica;
+    const erasures = erasuresFor(segment, view, all);
+    const { indexIntervalBytes } = log.config;
     const guard = (): void => this.#uploader.requireLeading();
     const sifting = { partition, segment, erasures, deletedBelow, indexIntervalBytes, guard };
     return withSiftedCopy(context, downloads, sifting, use);

@@ -24,7 +24,8 @@ export class UploadHold {
   }
 
   get isOn(): boolean {
-    const [{ clock, host }, { leaderEpoch, topicId }] = [this.#context, this.#partition];
+    const { clock, host } = this.#context;
+    const { leaderEpoch, topicId } = this.#partition;
     if (this.#isPurging) return true;
     if (this.#purgedEpoch === leaderEpoch || erasureIdOf(host.image, topicId) === null) return false;
     if (this.#held.leaderEpoch !== leaderEpoch) this.#held = { leaderEpoch, sinceMs: clock.monotonicMs() };

@@ -56,7 +56,8 @@ function decodeSizes(bytes: Buffer, count: number): number[] | null {
   if (bytes.length < 8 || bytes.readUInt32BE(0) !== count) return null;
   const last = bytes.readUInt32BE(bytes.length - 4);
   if (count === 1) return bytes.length === 8 ? [last] : null;
-  const [base, width] = [bytes.readUInt32BE(4), bytes[8] ?? 0];
+  const base = bytes.readUInt32BE(4);
+  const width = bytes[8] ?? 0;
   if (width < 1 || width > 4 || bytes.length !== SIZES_AT + (count - 1) * width + 4) return null;
   return Array.from({ length: count }, (_, at) =>
     at === count - 1 ? last : base + bytes.readUIntBE(SIZES_AT + at * width, width),

@@ -26,7 +26,8 @@ export async function storedTopics(notes: StoreNotes): Promise<StoredTopic[]> {
   const copies = Map.groupBy((await listCopies(notes)).filter(isComplete), ({ partition }) => partition.topicId);
   const ids = [...new Set([...(await notes.topicIds()), ...copies.keys()])];
   const topics = await inGroups(ids, async (topicId): Promise<StoredTopic[]> => {
-    const [own, found] = [copies.get(topicId) ?? [], await notes.topic(topicId).read()];
+    const own = copies.get(topicId) ?? [];
+    const found = await notes.topic(topicId).read();
     const note = found ?? (own.length === 0 ? null : await guessNote(notes, own));
     if (note === null || note.isDeleted === true) return [];
     if (note.configs["remote.storage.enable"]?.trim().toLowerCase() !== "true") return [];

@@ -48,7 +48,8 @@ export async function surveyPartition(
   catalog: Catalog,
   replica: SurveyedReplica,
 ): Promise<Survey> {
-  const [{ logger, notes }, { id }] = [context, replica];
+  const { logger, notes } = context;
+  const { id } = replica;
   // A copy may finish, and another may begin, while the store is being listed.
   const finishedBefore = [...(await catalog.refresh(id)).finished];
   const copies = await listCopies(notes, id);

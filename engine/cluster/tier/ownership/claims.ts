@@ -22,7 +22,8 @@ export class Claims {
 }
 
 export function claimEvent(id: Uuid, brokerId: number, nowMs: TimestampMs): SegmentEvent {
-  const [baseOffset, nextOffset] = [0 as Offset, 1 as Offset];
+  const baseOffset = 0 as Offset;
+  const nextOffset = 1 as Offset;
   const epochs = [{ epoch: 0 as LeaderEpoch, startOffset: baseOffset }];
   const empty = { baseOffset, nextOffset, epochs, sizeBytes: 0, hasAborted: false };
   return { kind: "added", segment: { ...empty, id, brokerId, maxTimestamp: nowMs, copiedAtMs: nowMs } };

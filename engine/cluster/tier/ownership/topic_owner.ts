@@ -156,7 +156,8 @@ export class TopicOwner {
   }
 
   #describe(): TopicNote {
-    const [{ host }, topic] = [this.#context, this.#topic];
+    const { host } = this.#context;
+    const topic = this.#topic;
     const { addingReplicas, replicas } = topic.partitions[0]!;
     const { retentionBytes, retentionMs } = host.logConfigOf(topic);
     const limit = (value: number): string => String(Number.isSafeInteger(value) ? value : -1);

@@ -188,7 +188,8 @@ export class ChunkCache {
   /** For temporary files, which a start removes too. Rejects with KafkaError unless it has room for `bytes`. */
   async scratchFolder(bytes: number): Promise<CacheFolder> {
     await this.open();
-    const [folder, { neededBytes }] = [this.#folder, this.#context.host.environment.gate];
+    const folder = this.#folder;
+    const { neededBytes } = this.#context.host.environment.gate;
     if ((await folder.unlessStalled(() => folder.freeBytes())) >= bytes + neededBytes) return folder;
     throw new KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, `${folder.path} has no room to rewrite ${bytes} bytes`);
   }
@@ -201,7 +202,8 @@ export class ChunkCache {
   }
 
   #checkDisk(): void {
-    const [folder, storedBytes] = [this.#folder, this.#storedBytes];
+    const folder = this.#folder;
+    const storedBytes = this.#storedBytes;
     if (folder !== this.#configured && this.#configured?.isAwaited === true) this.#configured.look(() => {});
     folder.look((freeBytes) => {
       if (folder === this.#folder && this.isOpen) this.#noteSpace(storedBytes + freeBytes);

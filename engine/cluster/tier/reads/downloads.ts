@@ -70,7 +70,8 @@ export class Downloads {
 
   /** The partitions that are being read share the cache equally. */
   noteReader({ index, topicId }: PartitionId): void {
-    const [key, nowMs] = [`${topicId} ${index}`, this.#context.clock.monotonicMs()];
+    const key = `${topicId} ${index}`;
+    const nowMs = this.#context.clock.monotonicMs();
     this.#readers.delete(key);
     this.#readers.set(key, nowMs);
     for (const [oldest, atMs] of this.#readers) {

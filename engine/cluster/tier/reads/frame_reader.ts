@@ -31,7 +31,8 @@ export class FrameReader {
     let downloadedBytes = 0;
     for (const run of [frames.slice(0, 1), frames.slice(1, -1), frames.slice(1).slice(-1)]) {
       if (run.length === 0) continue;
-      const [{ position }, last] = [run[0]!, run.at(-1)!];
+      const { position } = run[0]!;
+      const last = run.at(-1)!;
       const length = last.position + last.length - position;
       const name = `${key} ${position} ${length}`;
       let download = this.#kept.get(name)?.bytes;

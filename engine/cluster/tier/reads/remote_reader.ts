@@ -174,7 +174,8 @@ export class RemoteReader implements RemotePart {
 
   /** The chunk with the first record from `offset` on, and the next one if that is cached. */
   #chunksFrom(outline: SegmentOutline, found: AgreedSegment, offset: Offset): CachedChunk[] {
-    const [downloads, { id }] = [this.#downloads, this.#replica];
+    const downloads = this.#downloads;
+    const { id } = this.#replica;
     for (let at = outline.slices.firstFor(offset); at < outline.slices.count;) {
       let first: FoundChunk;
       try {
@@ -196,7 +197,7 @@ export class RemoteReader implements RemotePart {
     const { id, log } = this.#replica;
     let left = this.#downloads.readAheadBytes;
     try {
-      for (let [found, at]: [AgreedSegment | null, number] = [first, firstSlice]; found !== null && left > 0; at = 0) {
+      for (let found: AgreedSegment | null = first, at: number = firstSlice; found !== null && left > 0; at = 0) {
         const outline = this.#downloads.outline(id, found.segment);
         for (; at < outline.slices.count && left > 0; at++) {
           if (!this.#downloads.readAhead(id, outline, at)) return;
@@ -270,7 +271,8 @@ export class RemoteReader implements RemotePart {
   }
 
   async #searchSegment({ segment }: AgreedSegment, bounds: TimeBounds): Promise<TimestampHit | null> {
-    const [downloads, { id }] = [this.#downloads, this.#replica];
+    const downloads = this.#downloads;
+    const { id } = this.#replica;
     const outline = await whenThere(() => downloads.outline(id, segment));
     const index = await downloads.get(outline.keys.indexes, outline.places.timestamp);
     const entry = findTimeEntry(index, Math.floor(index.length / TIME_ENTRY_BYTES), bounds.timestamp);

@@ -36,9 +36,11 @@ export class SegmentSlices {
   static of(segment: RemoteSegment, index: Uint8Array, sliceBytes: number): SegmentSlices | null {
     const { baseOffset, nextOffset, sizeBytes } = segment;
     const rows = sizeBytes > 0 ? [0, 0, 0, 0] : [];
-    let [offsetBefore, positionBefore] = [baseOffset - 1, -1];
+    let offsetBefore = baseOffset - 1;
+    let positionBefore = -1;
     for (let entry = 0; (entry + 1) * OFFSET_ENTRY_BYTES <= index.length; entry++) {
-      const [offset, position] = [entryOffset(index, entry, baseOffset), entryPosition(index, entry)];
+      const offset = entryOffset(index, entry, baseOffset);
+      const position = entryPosition(index, entry);
       if (offset <= offsetBefore || offset >= nextOffset) return null;
       if (position <= positionBefore || position >= sizeBytes) return null;
       if (position - rows.at(-COLUMNS)! >= sliceBytes) {
@@ -51,7 +53,8 @@ export class SegmentSlices {
 
   /** The offset is in the returned slice, or in the first batch of the next one. */
   firstFor(offset: number): number {
-    let [low, high] = [0, this.count];
+    let low = 0;
+    let high = this.count;
     while (high - low > 1) {
       const middle = (low + high) >>> 1;
       if (this.#offset(middle, BOUNDARY) <= offset) low = middle;

@@ -37,7 +37,8 @@ export async function storeCopy(
   copy: NewCopy,
 ): Promise<RemoteSegment> {
   const { counts, settings, transfers } = context;
-  const [{ partition, requireLeading }, { disk, file, indexes, segment }] = [uploader, copy];
+  const { partition, requireLeading } = uploader;
+  const { disk, file, indexes, segment } = copy;
   const keys = keysOf(settings.keyPrefix, partition, segment);
   const manifest = formatManifest({ ...settings, partition, segment, indexes, nowMs: segment.copiedAtMs });
   try {

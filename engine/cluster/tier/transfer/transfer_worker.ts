@@ -80,7 +80,8 @@ export class TransferWorker {
   }
 
   #send(worker: Worker, name: keyof Transfers, args: unknown[], local?: Local): Promise<unknown> {
-    const [id, call] = [this.#nextId++, { ...Promise.withResolvers<unknown>(), local }];
+    const id = this.#nextId++;
+    const call = { ...Promise.withResolvers<unknown>(), local };
     this.#calls.set(id, call);
     worker.hold(true);
     worker.send({ kind: "call", id, name, args });

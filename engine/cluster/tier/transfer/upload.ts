@@ -42,7 +42,8 @@ export interface Upload extends Uploader {
 
 export async function uploadSegment(context: TierContext, catalog: Catalog, upload: Upload): Promise<RemoteSegment> {
   const { log, requireLeading } = upload;
-  const [file, indexes] = [await verifiedFile(context, upload), await indexesOf(context, upload)];
+  const file = await verifiedFile(context, upload);
+  const indexes = await indexesOf(context, upload);
   const times = await loadTimes(log, upload.local);
   requireLeading();
   if (times === null) throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "the log has closed during an upload");
@@ -144,7 +145,9 @@ async function readSnapshot({ clock }: TierContext, { dir, disk }: Log, offset: 
 
 /** Goes to the end of a segment or to a cold page, because `whenLoaded` allows only so many waits. */
 async function replayFurther({ host }: TierContext, upload: Upload, producers: ProducerState): Promise<void> {
-  const [{ log, requireLeading }, { scanner }, from] = [upload, host.environment, producers.endOffset];
+  const { log, requireLeading } = upload;
+  const { scanner } = host.environment;
+  const from = producers.endOffset;
   requireLeading();
   const segment = log.sealedSegments.find(({ nextOffset }) => nextOffset > from)!;
   await runSoon(segment.open(log.disk));

@@ -145,7 +145,8 @@ export class BlockWriter extends GrowingBuffer {
 
   /** Returns where the block and the key of its first entry are, and that entry's offset. */
   finish(): { start: number; keyStart: number; keyEnd: number; offset: number } {
-    const [start, slots] = [this.#blockStart, this.#starts];
+    const start = this.#blockStart;
+    const slots = this.#starts;
     slots.push(this.blockBytes);
     this.reserve(this.length + slots.length * SLOT_BYTES);
     for (const slot of slots) {

@@ -17,7 +17,9 @@ const ENTRIES_PER_STEP = 512;
 /** Returns the range of adjacent runs to merge next. `runs` is oldest first, with null for those being merged. */
 export function planMerge(runs: readonly (RunSummary | null)[], logStartOffset: number): [number, number] | null {
   for (let end = runs.length; end > 0; end--) {
-    let [found, bytes, largest] = [end, 0, 0];
+    let found = end;
+    let bytes = 0;
+    let largest = 0;
     for (let start = end - 1; start >= end - RUNS_MAX && runs[start] != null; start--) {
       bytes += runs[start]!.sizeBytes;
       largest = Math.max(largest, runs[start]!.sizeBytes);

@@ -57,7 +57,8 @@ export class RunWriter {
     if (this.#blocks.count > 0) this.#finishBlock();
     if (this.#blocks.length > 0) this.#write(this.#blocks.take());
     this.#fences.finish();
-    const [fences, filter] = [this.#writeExtent(this.#fences.take()), this.#writeExtent(this.#filter.bytes)];
+    const fences = this.#writeExtent(this.#fences.take());
+    const filter = this.#writeExtent(this.#filter.bytes);
     const offsets = { firstOffset: this.#firstOffset, lastOffset: this.#lastOffset };
     return new Run(this.#store, {
       ...offsets,
@@ -71,7 +72,8 @@ export class RunWriter {
   #finishBlock(): void {
     const { keyEnd, keyStart, offset, start } = this.#blocks.finish();
     const { bytes, length: end } = this.#blocks;
-    const [position, checksum] = [this.#writtenBytes + start, scans().crc32c(bytes, start, end)];
+    const position = this.#writtenBytes + start;
+    const checksum = scans().crc32c(bytes, start, end);
     const location = { offset, timestamp: 0, position, length: end - start, checksum, isTombstone: false };
     this.#fences.add(bytes, keyStart, keyEnd, location);
   }

@@ -72,7 +72,7 @@ export async function withWholeWrites(
   catchUp: () => Promise<unknown>,
 ): Promise<number[]> {
   let timestamp: number = targets[0]!.machine.clock.wallMs();
-  for (let [pass, known] = [0, [...ends]]; pass < PASSES_MAX; pass++) {
+  for (let pass = 0, known = [...ends]; pass < PASSES_MAX; pass++) {
     await catchUp();
     const found = targets.map(({ partition }, at) => partition.endAsOf(known[at]!, timestamp));
     if (found.every(({ end }, at) => end === known[at])) return known;

@@ -114,7 +114,8 @@ export class LocalTarget implements Target, ErasureSource {
     if (from >= to) return;
     const maxBytes = Math.min(bufferBytes, Math.max(BUFFER_BYTES_MIN, (to - from) * 1_024));
     const onOutOfRange = skipsDeleted ? "earliest" : "error";
-    const [reader, options] = [this.#openReader(), { from, maxBytes, onOutOfRange, isolation: "committed" } as const];
+    const reader = this.#openReader();
+    const options = { from, maxBytes, onOutOfRange, isolation: "committed" } as const;
     for await (const all of wantsText ? reader.textsTogether(options) : reader.recordsTogether(options, false)) {
       const lastOffset = all.at(-1)!.offset;
       const records = lastOffset < to ? all : all.filter(({ offset }) => offset < to);

@@ -76,7 +76,8 @@ export class LocalTopic implements BackendTopic {
 
   /** The offsets are those of one moment. */
   async stableEnds(targets: readonly Target[], stop: Stop | undefined, isNeeded: boolean): Promise<number[]> {
-    const [{ engine }, sources] = [this.#context, targets.map(sourceOf)];
+    const { engine } = this.#context;
+    const sources = targets.map(sourceOf);
     const wait = isNeeded || !(sources[0] instanceof ForeignPartition) ? stop : NO_WAIT;
     const catchUp = (): Promise<unknown> => {
       for (const source of sources) source.refresh();

@@ -136,7 +136,9 @@ export class ReadOnlyEngine implements Engine {
   }
 
   #open(topic: string, index: number): ForeignPartition {
-    const [disk, directory, { machine }] = [this.#disk, this.#directory, this];
+    const disk = this.#disk;
+    const directory = this.#directory;
+    const { machine } = this;
     const partition = ReadOnlyPartition.open(
       { ...machine, disk, directory, topic, index, isRefreshManual: true, decision: this.#decisions.current },
       this.image,

@@ -98,7 +98,8 @@ async function openTopics(session: Session, name: string, partitions: number | u
 
 export async function deleteQueue({ backend }: Session, name: string): Promise<boolean> {
   requireQueueName(name);
-  const [jobs, state] = [jobsTopicOf(name), stateTopicOf(name)];
+  const jobs = jobsTopicOf(name);
+  const state = stateTopicOf(name);
   for (let existed = false; ;) {
     for (const topic of [jobs, state]) existed = (await backend.deleteTopic(topic)) || existed;
     // Whoever has opened the queue between the two deletions has created its jobs again.

@@ -30,7 +30,8 @@ export async function* followRanges(
   };
   const cancels = [topic.stored.onChange(onProgress), session.onClose(onProgress)];
   signal?.addEventListener("abort", onProgress);
-  const [{ clock }, { key }] = [session.backend.machine, first[0]!];
+  const { clock } = session.backend.machine;
+  const { key } = first[0]!;
   const closing = key === null || key instanceof KeyPrefix ? null : new CloseWatch(key);
   try {
     for (let ranges = [...first], isLast = false; !session.isClosed && signal?.aborted !== true;) {

@@ -54,7 +54,8 @@ export class KeyMerge {
 
   async readPage(turn: Turn): Promise<void> {
     const cursor = this.#drained.pop()!;
-    const [{ endOffset, pageKeys: count, rest, target }, { stop, withRecords }] = [cursor, this.#options];
+    const { endOffset, pageKeys: count, rest, target } = cursor;
+    const { stop, withRecords } = this.#options;
     const page = await target.keys({ range: rest!, count, endOffset, withRecords, stop });
     cursor.entries = page.entries.reverse();
     cursor.rest = page.rest;
@@ -90,7 +91,8 @@ export class KeyMerge {
     const queue = this.#queue;
     if (cursor.entries.length === 0) return void (cursor.rest !== null && this.#drained.push(cursor));
     if (queue.length === 0) return void queue.push(cursor);
-    const [key, { isReverse }] = [nextKeyOf(cursor), this.#options.range];
+    const key = nextKeyOf(cursor);
+    const { isReverse } = this.#options.range;
     const place = partitionPoint(queue.length, (at) => nextKeyOf(queue[at]!) > key !== isReverse);
     queue.splice(place, 0, cursor);
   }

@@ -61,7 +61,8 @@ async function* sourcesOf<Item>(
   itemOf: (found: FoundKey) => Soon<Item | null>,
 ): Listing<RecordSource<Item>> {
   const range = rangeOf(options);
-  const [{ limit = Infinity, partition, signal }, { session }] = [options, topic];
+  const { limit = Infinity, partition, signal } = options;
+  const { session } = topic;
   const requireWanted = (): void => {
     session.requireOpen();
     if (signal?.aborted === true) throw signal.reason;
@@ -73,7 +74,8 @@ async function* sourcesOf<Item>(
   const merge = new KeyMerge({ targets, ends, range, limit, withRecords, stop: signal });
   const erased = new Map(targets.map((target) => [target, target.erased.current]));
   const turn = new Turn(session.backend.machine.clock);
-  let [left, upcoming]: [number, Soon<Item | null>] = [limit, null];
+  let left: number = limit;
+  let upcoming: Soon<Item | null> = null;
   const next = (): Item | null => {
     if (left === 0 || upcoming instanceof Promise) return null;
     requireWanted();

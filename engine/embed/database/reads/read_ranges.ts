@@ -31,7 +31,8 @@ export function readRanges(ranges: readonly Range[], isReverse: boolean): Chunks
 async function* withoutErased(chunks: Chunks, { from, isLive, key, stop, target, to }: Range): Chunks {
   if (from >= to) return;
   const { erased: view } = target;
-  const [erased, startMs] = [view.current, view.nowMs];
+  const erased = view.current;
+  const startMs = view.nowMs;
   const wantsCompanion = key?.binary.includes(COMPANION_MARK) === true && !(key instanceof KeyPrefix);
   const isHidden = (record: FetchedRecord): boolean =>
     (isInternalRecord(record) && !wantsCompanion) || erased.hides(record.key, record.offset);
@@ -46,7 +47,8 @@ async function* withoutErased(chunks: Chunks, { from, isLive, key, stop, target,
 }
 
 async function* matching(chunks: Chunks, wanted: SearchKey, { stop }: Range): Chunks {
-  const [{ bytes }, isPrefix] = [wanted, wanted instanceof KeyPrefix];
+  const { bytes } = wanted;
+  const isPrefix = wanted instanceof KeyPrefix;
   const text = Buffer.from(bytes).toString();
   const matches = ({ key }: FetchedRecord): boolean => {
     if (typeof key === "string") return isPrefix ? key.startsWith(text) : key === text;
@@ -67,7 +69,8 @@ async function* readBackwards(range: Range, bufferBytes: number): Chunks {
     if (to <= start) return;
     const from = Math.max(start, to - window);
     const kept: { readonly records: readonly FetchedRecord[]; readonly bytes: number }[] = [];
-    let [keptBytes, isWhole] = [0, true];
+    let keptBytes = 0;
+    let isWhole = true;
     for await (const { records } of target.readForwards({ ...range, from, to }, bufferBytes)) {
       const bytes = records.reduce((sum, record) => sum + sizeOf(record), 0);
       kept.push({ records, bytes });
@@ -103,7 +106,8 @@ async function* mergeByTimestamp(sources: readonly Chunks[], isReverse: boolean)
   /** The cursor whose record is next comes last. */
   const queue: Cursor[] = [];
   const enqueue = (cursor: Cursor): void => {
-    let [low, high] = [0, queue.length];
+    let low = 0;
+    let high = queue.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
       if (isBefore(cursor, queue[middle]!)) low = middle + 1;
@@ -119,7 +123,8 @@ async function* mergeByTimestamp(sources: readonly Chunks[], isReverse: boolean)
     await allOf(sources.map(refill));
     for (let cursor = queue.pop(); cursor !== undefined; cursor = queue.pop()) {
       const { records } = cursor.chunk;
-      const [start, rival] = [cursor.at, queue.at(-1)];
+      const start = cursor.at;
+      const rival = queue.at(-1);
       do cursor.at++;
       while (cursor.at < records.length && (rival === undefined || isBefore(cursor, rival)));
       yield { ...cursor.chunk, records: records.slice(start, cursor.at) };

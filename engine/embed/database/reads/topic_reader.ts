@@ -90,7 +90,8 @@ export class TopicReader {
   }
 
   async *#sources(isMany: boolean): AsyncGenerator<DecodingSource, void, undefined> {
-    const [topic, options] = [this.#topic, this.#options];
+    const topic = this.#topic;
+    const options = this.#options;
     if (!this.#wasOpen) topic.session.requireOpen();
     requireReadOptions(options, this.#isFollowing, isMany);
     const { from, key, limit = Infinity, partition, reverse = false, signal } = options;

@@ -71,7 +71,8 @@ export async function writeConditionally(
   const checks = parts.flatMap((part) => part.checks);
   throw new Conflicts(
     conflicts.map(({ actual: sent, index, message }): Conflict => {
-      const [check, actual] = [checks[index], sent === NO_OFFSET_EXPECTED ? null : sent];
+      const check = checks[index];
+      const actual = sent === NO_OFFSET_EXPECTED ? null : sent;
       if (check === undefined) return conflictOf(moves[index - checks.length]!, actual);
       return { write: check.write, condition: check.condition, error: new ConflictError(message, actual) };
     }),

@@ -54,7 +54,7 @@ export class GroupSender {
 
   readonly send = (writes: readonly PlannedWrite[]): Promise<RecordAddress[][]> =>
     this.#link.operations.run(async (operation) => {
-      for (let [waitsForKeys, spreadMs] = [false, RESTART_SPREAD_MS]; ;) {
+      for (let waitsForKeys = false, spreadMs = RESTART_SPREAD_MS; ;) {
         const plan = await GroupPlan.of(this.#link, writes, waitsForKeys);
         try {
           await this.#sendPlan(operation, plan);
@@ -70,7 +70,8 @@ export class GroupSender {
 
   async #sendPlan(operation: Operation, plan: GroupPlan): Promise<void> {
     const { moves, parts } = plan;
-    const [{ cluster }, only] = [this.#link, parts.length === 1 && moves.length === 0 ? parts[0]! : null];
+    const { cluster } = this.#link;
+    const only = parts.length === 1 && moves.length === 0 ? parts[0]! : null;
     if (only?.batches.length === 1 && only.checks.length === 0) {
       // Produce cannot tell a broker that has forgotten the producer that the batch is a repeated one.
       const send = async (client: Client, isRetry: boolean): Promise<number> =>

@@ -67,7 +67,8 @@ export class Lookups {
   }
 
   #openRound(): Round {
-    const [rounds, last] = [this.#rounds, this.#rounds.at(-1)];
+    const rounds = this.#rounds;
+    const last = this.#rounds.at(-1);
     const itemsMax = rounds.length === 1 ? ROUND_ITEMS : ROUND_ITEMS_MAX;
     if (last !== undefined && last.keys.length + last.queries.length < itemsMax) return last;
     if (last === undefined) this.#link.machine.clock.atEndOfTick(this.#flush);
@@ -87,7 +88,7 @@ export class Lookups {
 
   async #ask(operation: Operation, round: Round): Promise<void> {
     const route = this.#route;
-    for (let [isFirst, indexedTo] = [true, -1]; round.keys.length + round.queries.length + round.others.length > 0;) {
+    for (let isFirst = true, indexedTo = -1; round.keys.length + round.queries.length + round.others.length > 0;) {
       const asked = { keys: round.keys.map(({ key }) => key), queries: round.queries.map(({ query }) => query) };
       const findings = await operation.retry(async () => {
         const found = await this.#requests.ask(operation, route, asked, isFirst);

@@ -67,7 +67,8 @@ const FIRST_PAGE_RECORDS = 64;
 const GAPS_MAX = 2_000;
 const NO_HEADERS: readonly RecordHeader[] = [];
 const lenientUtf8 = new TextDecoder("utf-8", { ignoreBOM: true });
-const [asGet, asListing] = [naming("get"), naming("keys or entries")];
+const asGet = naming("get");
+const asListing = naming("keys or entries");
 
 /** A partition on a server, with what this connection has heard of it. */
 export class RemoteTarget implements Target, FetchedPartition, ErasureSource {
@@ -192,7 +193,8 @@ export class RemoteTarget implements Target, FetchedPartition, ErasureSource {
   }
 
   async *readKey(range: Range, key: SearchKey, isReverse: boolean, scan: (range: Range) => Chunks): Chunks {
-    const [{ skipsDeleted, stop, wantsText }, erased] = [range, this.erased.current];
+    const { skipsDeleted, stop, wantsText } = range;
+    const erased = this.erased.current;
     for (
       let { from, to } = range, count = FIRST_PAGE_RECORDS;
       from < to;

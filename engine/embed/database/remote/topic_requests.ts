@@ -128,7 +128,7 @@ async function untilSpread(
   showsChange: (found: TopicPlace | null) => boolean,
 ): Promise<TopicPlace | null> {
   let changed: TopicPlace | null = null;
-  for (let [polls, agreeing] = [0, 0]; agreeing < link.cluster.addressCount && polls < SPREAD_POLLS_MAX; polls++) {
+  for (let polls = 0, agreeing = 0; agreeing < link.cluster.addressCount && polls < SPREAD_POLLS_MAX; polls++) {
     const found = await findTopic(link, operation, name);
     if (showsChange(found)) [changed, agreeing] = [found, agreeing + 1];
     else {

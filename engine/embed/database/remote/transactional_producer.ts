@@ -185,7 +185,8 @@ export class TransactionalProducer {
   }
 
   async #commit(operation: Operation): Promise<void> {
-    const [identity, request] = [this.#identity!, { ...this.#producer, committed: true }];
+    const identity = this.#identity!;
+    const request = { ...this.#producer, committed: true };
     let openCopies = 0;
     const send = async (client: Client): Promise<void> => {
       openCopies++;

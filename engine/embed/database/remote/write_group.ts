@@ -70,7 +70,8 @@ export class WriteGroup {
     if (this.#writes.length > 0 && (changes ?? this.#changed) !== undefined && !this.#fitsWithChanges(write)) {
       return false;
     }
-    let [bytes, bytesMax] = [this.#bytes, this.#bytesMax];
+    let bytes = this.#bytes;
+    let bytesMax = this.#bytesMax;
     for (const { input, target } of records) {
       bytes += recordBytesOf(input);
       bytesMax = Math.min(bytesMax, (target as RemoteTarget).topic.recordBytesMax);

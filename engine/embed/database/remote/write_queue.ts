@@ -123,7 +123,8 @@ export class WriteQueue {
 
   async #run(members: Queued[], queues: ReadonlySet<PartitionQueue>): Promise<void> {
     for (const groups = [members]; groups.length > 0;) {
-      const [group, serial] = [groups.shift()!, this.#serial];
+      const group = groups.shift()!;
+      const serial = this.#serial;
       try {
         const addresses = await this.#send(group.map(({ write }) => write));
         for (let at = 0; at < group.length; at++) group[at]!.resolve(addresses[at]!);
@@ -198,7 +199,9 @@ function takeGroup(start: PartitionQueue): {
   readonly members: Queued[];
   readonly queues: ReadonlySet<PartitionQueue>;
 } {
-  const [group, members, queues] = [new WriteGroup(), [] as Queued[], new Set<PartitionQueue>()];
+  const group = new WriteGroup();
+  const members = [] as Queued[];
+  const queues = new Set<PartitionQueue>();
   const unvisited = new Set([start]);
   const isReady = (queued: Queued): boolean =>
     queued.queues.every((queue) => queue.first === queued && (!queue.isBusy || queues.has(queue))); // Q1, Q2

@@ -21,7 +21,8 @@ export function check(given: string, options: ProgressOption): DatabaseProblem[]
   requireDirectory(given, 'checkDatabase("./data")');
   requireKnown(options, { onProgress: null });
   prepareRuntime({ writes: null, listens: false });
-  const [disk, report] = [systemDisk({ readOnly: true }), progressOf(options)];
+  const disk = systemDisk({ readOnly: true });
+  const report = progressOf(options);
   const dir = existing(disk, given);
   const problems = directoryProblems(disk, dir, findMetadataDir(disk, [dir]), {
     codecs: systemMachine(undefined).codecs,
@@ -36,8 +37,11 @@ export function recover(given: string, options: RecoverOptions): DamagedPartitio
   requireKnown(options, { acceptLoss: null, logger: null, onProgress: null });
   requireFlag("acceptLoss", options.acceptLoss);
   prepareRuntime({ writes: { dir: given }, listens: false });
-  const [disk, machine, report] = [systemDisk({ readOnly: false }), systemMachine(options.logger), progressOf(options)];
-  const [dir, { acceptLoss = false }] = [existing(disk, given), options];
+  const disk = systemDisk({ readOnly: false });
+  const machine = systemMachine(options.logger);
+  const report = progressOf(options);
+  const dir = existing(disk, given);
+  const { acceptLoss = false } = options;
   if (!disk.exists(`${dir}/${META_PROPERTIES_FILE}`)) {
     throw new DataDirectoryError("FOREIGN", `${dir} is not a data directory: it has no ${META_PROPERTIES_FILE}`);
   }

@@ -21,7 +21,8 @@ export async function restoreInto(folder: string, given: string, options: Restor
   requireCount("backup", options.backup, 1);
   requireFlag("force", options.force);
   prepareRuntime({ writes: { dir: given }, listens: false });
-  const [dir, onProgress] = [realPathOf(given), progressOf(options)];
+  const dir = realPathOf(given);
+  const onProgress = progressOf(options);
   const place = new FolderPlace(systemDisk({ readOnly: true }), backupFolder("restore", folder, dir));
   try {
     const tools = {

@@ -37,7 +37,9 @@ export class KeyStream {
     const latest = await this.companion(STATE);
     if (latest?.value["closed"] !== true) return latest;
     // `closeStream` writes without reading what the stream was created with.
-    const [{ target }, key, to] = [this, companionSearch(this.key, STATE), latest.offset];
+    const { target } = this;
+    const key = companionSearch(this.key, STATE);
+    const to = latest.offset;
     const stop = { aborted: false };
     const range = { target, key, from: 0, to, end: to, skipsDeleted: true, wantsText: false, stop };
     const value = {};

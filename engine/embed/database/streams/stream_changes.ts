@@ -42,7 +42,8 @@ export function planExpire(topic: TopicPartitions, key: string, options: ExpireO
   }
   requireAtMostOne(options, ["at", "after"]);
   requireCount("after", options.after);
-  const [{ after, partition }, at] = [options, options.at == null ? undefined : millisecondsOf("at", options.at)];
+  const { after, partition } = options;
+  const at = options.at == null ? undefined : millisecondsOf("at", options.at);
   // A time in seconds, or a duration, would erase the stream at once.
   if (at !== undefined && at < topic.session.backend.machine.clock.wallMs() / 100) {
     throw new UsageError(`expire: at ${at} is in 1970: give a Date or milliseconds since then, or use { after }`);

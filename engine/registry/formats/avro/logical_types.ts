@@ -148,10 +148,12 @@ function meaningOf(type: AvroType): string | undefined {
 
 /** Why the reader would get other values than were written, or null. Resolution converts no logical type. */
 export function misreading(reader: AvroType, writer: AvroType): string | null {
-  const [read, written] = [meaningOf(reader), meaningOf(writer)];
+  const read = meaningOf(reader);
+  const written = meaningOf(writer);
   if (read === undefined || written === undefined) return null;
   if (read !== written) return `the reader's ${read} would misread the writer's ${written}`;
-  const [kept, needed] = [decimalDigitsOf(reader)?.precision ?? 0, decimalDigitsOf(writer)?.precision ?? 0];
+  const kept = decimalDigitsOf(reader)?.precision ?? 0;
+  const needed = decimalDigitsOf(writer)?.precision ?? 0;
   return kept < needed ? `the reader's decimal has a precision of ${kept}, the writer's of ${needed}` : null;
 }
 

@@ -19,7 +19,8 @@ export function tightenedBounds(
   budget: Budget,
 ): [type: string, explanation: string][] {
   return (BOUNDS[type] ?? []).flatMap((keyword) => {
-    const [read, written] = [reader[keyword], writer[keyword]];
+    const read = reader[keyword];
+    const written = writer[keyword];
     if (read === undefined) return [];
     let change: string | false;
     if (written === undefined) change = "ADDED";

@@ -55,7 +55,8 @@ class Comparison {
 
   compare(readerTerm: Term, writerTerm: Term): Findings {
     this.#budget.spend(4, this.#depth);
-    const [reader, writer] = [shapeOf(readerTerm, this.#budget), shapeOf(writerTerm, this.#budget)];
+    const reader = shapeOf(readerTerm, this.#budget);
+    const writer = shapeOf(writerTerm, this.#budget);
     if (reader.kind === "anything" || writer.kind === "nothing") return NONE;
     const results = this.#results.get(reader) ?? new Map<Shape, Findings>();
     const known = results.get(writer);
@@ -191,8 +192,10 @@ class Comparison {
   }
 
   #compareItems(reader: Node, writer: Node): Findings {
-    const [readRest, writtenRest] = [otherItems(reader), otherItems(writer)];
-    const [read, written] = [reader.prefixItems ?? [], writer.prefixItems ?? []];
+    const readRest = otherItems(reader);
+    const writtenRest = otherItems(writer);
+    const read = reader.prefixItems ?? [];
+    const written = writer.prefixItems ?? [];
     const findings = Array.from({ length: Math.max(read.length, written.length) }, (_, index) =>
       this.#at(`/items/${index}`, this.#compareMember("ITEM", read[index], written[index], readRest, writtenRest)),
     ).flat();
@@ -205,9 +208,11 @@ class Comparison {
   }
 
   #compareContains(reader: Node, writer: Node): Findings {
-    const [read, written] = [reader.contains, writer.contains];
+    const read = reader.contains;
+    const written = writer.contains;
     if (read === undefined) return NONE;
-    const [least, most] = [reader.minContains?.value ?? 1, reader.maxContains?.value];
+    const least = reader.minContains?.value ?? 1;
+    const most = reader.maxContains?.value;
     const hasEnough =
       least <= 0 || (written !== undefined && least <= (writer.minContains?.value ?? 1) && this.#reads(read, written));
     const hasFewEnough =
@@ -221,7 +226,8 @@ class Comparison {
   #compareProperties(reader: Node, writer: Node): Findings {
     const findings: Finding[] = [];
     for (const name of new Set([...(writer.properties?.keys() ?? []), ...(reader.properties?.keys() ?? [])])) {
-      const [read, written] = [reader.properties?.get(name), writer.properties?.get(name)];
+      const read = reader.properties?.get(name);
+      const written = writer.properties?.get(name);
       const rests = read && written ? [ANYTHING] : this.#undeclared(read ? writer : reader, name);
       let inner = rests.flatMap((rest) => this.#compareMember("PROPERTY", read, written, rest, rest));
       if (read !== undefined && reader.required?.has(name) && !writer.required?.has(name) && !hasDefault(read)) {
@@ -237,7 +243,8 @@ class Comparison {
       findings.push(...found("REQUIRED_ATTRIBUTE_ADDED", `only the reader requires ${name}`, "/required"));
     }
     if (reader.propertyNames !== undefined) {
-      const [read, allowed] = [reader.propertyNames, writer.propertyNames ?? ANY_NAME];
+      const read = reader.propertyNames;
+      const allowed = writer.propertyNames ?? ANY_NAME;
       if (!this.#reads(read, allowed) && !this.#reads(read, ANY_NAME)) {
         findings.push(...found("PROPERTY_NAMES_NARROWED", "the reader allows fewer names", "/propertyNames"));
       }

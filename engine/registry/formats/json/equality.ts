@@ -24,7 +24,8 @@ export class Equality {
       if (isObject(one) && isObject(other)) {
         const known = this.#equal.get(one) ?? new Set<object>();
         if (known.has(other)) continue;
-        const [ours, theirs] = [partsOf(one), partsOf(other)];
+        const ours = partsOf(one);
+        const theirs = partsOf(other);
         this.#budget.spend(ours.size + theirs.size);
         if (ours.size === theirs.size) {
           this.#equal.set(one, known.add(other));

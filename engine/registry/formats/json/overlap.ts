@@ -81,7 +81,8 @@ export class Overlap {
     }
     // Without `type`, the keywords of one type let all other types pass.
     if (reader.kind === "type" && reader.node.types === undefined) return false;
-    const [read, written] = [this.#typesOf(reader), this.#typesOf(writer)];
+    const read = this.#typesOf(reader);
+    const written = this.#typesOf(writer);
     return read !== null && written !== null && [...written].every((type) => !read.has(type));
   }
 

@@ -76,7 +76,8 @@ export class PatternMatcher {
 function splitLookaheads(source: string): [source: string, expected: boolean][] {
   if (!source.startsWith("^(?")) return [[source, true]];
   const parts: [string, boolean][] = [];
-  let [start, depth] = [1, 0];
+  let start = 1;
+  let depth = 0;
   for (const { 0: token, index } of source.matchAll(TOKENS)) {
     if (token === "|" && depth === 0) return [[source, true]];
     if (token === "(") depth++;

@@ -197,7 +197,8 @@ function countViolation(
   count: number,
   unit: string,
 ): Violation | null {
-  const [least, most] = [node[min]?.value ?? 0, node[max]?.value ?? Infinity];
+  const least = node[min]?.value ?? 0;
+  const most = node[max]?.value ?? Infinity;
   if (count >= least && count <= most) return null;
   return violated(() => `expected ${count < least ? `at least ${least}` : `at most ${most}`} ${unit}, found ${count}`);
 }

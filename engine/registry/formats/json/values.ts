@@ -22,7 +22,8 @@ export function canonicalText(json: Json, budget: Budget): string {
 
 /** Both numbers as integers of one scale, or null if one of them has too many digits. */
 function onOneScale(first: JsonNumber, second: JsonNumber, budget: Budget): [bigint, bigint] | null {
-  const [a, b] = [parseDecimal(first.text), parseDecimal(second.text)];
+  const a = parseDecimal(first.text);
+  const b = parseDecimal(second.text);
   if (a === null || b === null) return null;
   budget.spend(6 + (first.text.length + second.text.length + Math.abs(a.scale - b.scale)) / 4);
   const scale = Math.max(a.scale, b.scale);

@@ -35,7 +35,8 @@ class Comparison {
   }
 
   run(): string[] {
-    const [reader, writer] = [this.#reader.root, this.#writer.root];
+    const reader = this.#reader.root;
+    const writer = this.#writer.root;
     if (reader.package !== writer.package) {
       this.#report("PACKAGE_CHANGED", "package", `the reader has '${reader.package}', the writer '${writer.package}'`);
     }
@@ -58,7 +59,8 @@ class Comparison {
 
   #compareMessages(reader: Message, writer: Message, path: string): void {
     this.#budget.spend(4 * (1 + reader.fields.length + writer.fields.length));
-    const [readable, written] = [byNumber(reader), byNumber(writer)];
+    const readable = byNumber(reader);
+    const written = byNumber(writer);
     const oneofs = new Set(reader.oneofs.map(({ name }) => name));
     for (const field of writer.fields) {
       const read = readable.get(field.number);
@@ -102,7 +104,8 @@ class Comparison {
   }
 
   #compareFields(reader: Field, writer: Field, path: string): void {
-    const [read, written] = [this.#reader.symbols.typeOf(reader), this.#writer.symbols.typeOf(writer)];
+    const read = this.#reader.symbols.typeOf(reader);
+    const written = this.#writer.symbols.typeOf(writer);
     const change = `field ${writer.number} is ${reader.type} for the reader, and ${writer.type} for the writer`;
     if (read?.kind === "message" && written?.kind === "message" && reader.isGroup === writer.isGroup) {
       const isMap = read.message.isMapEntry && written.message.isMapEntry;

@@ -47,7 +47,8 @@ class Converter {
   }
 
   file(proto: wkt.FileDescriptorProto): ProtoFile {
-    const [isPublic, isWeak] = [new Set(proto.publicDependency), new Set(proto.weakDependency)];
+    const isPublic = new Set(proto.publicDependency);
+    const isWeak = new Set(proto.weakDependency);
     return {
       syntax: this.#syntax,
       package: proto.package === "" ? "" : checked(proto.package, DOTTED_NAME),

@@ -20,7 +20,8 @@ export function topicChangesOf(image: MetadataImage, delta: ImageDelta): TopicCh
   const created: string[] = [];
   const affected = [...deleted.keys()];
   for (const id of delta.changedTopics) {
-    const [before, { name, partitions }] = [delta.base.topicById(id), image.topicById(id)!];
+    const before = delta.base.topicById(id);
+    const { name, partitions } = image.topicById(id)!;
     if (before === undefined) created.push(name);
     if (before === undefined || !hasSameReplicas(before.partitions, partitions)) affected.push(name);
   }

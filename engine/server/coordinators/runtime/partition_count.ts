@@ -30,7 +30,8 @@ export function partitionCountOf(placed: Iterable<PlacedKey>, highest: number, c
 }
 
 function greatestCommonDivisor(one: number, other: number): number {
-  let [a, b] = [Math.abs(one), other];
+  let a = Math.abs(one);
+  let b = other;
   while (b !== 0) [a, b] = [b, a % b];
   return a;
 }

@@ -39,7 +39,8 @@ export interface DeadLetterOptions extends ShareCoordinatorOptions {
 
 const LETTERS_PER_BATCH = 500;
 const BATCH_BYTES = 1024 * 1024;
-const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [100, 10_000];
+const PAUSE_MS_MIN = 100;
+const PAUSE_MS_MAX = 10_000;
 /** Longer than a failover of the queue's leader. */
 const PROBLEM_AFTER_MS = 30_000;
 
@@ -75,7 +76,8 @@ export class DeadLetterWriter {
   }
 
   get problem(): Problem | null {
-    const [failure, { groupId, partition, topic }] = [this.#failure, this.#source];
+    const failure = this.#failure;
+    const { groupId, partition, topic } = this.#source;
     if (failure === null || this.#options.clock.monotonicMs() - failure.sinceMs < PROBLEM_AFTER_MS) return null;
     const advice = this.#isOfQueue
       ? "repair the job queue's state topic, which db.queue creates and configures"
@@ -165,7 +167,8 @@ export class DeadLetterWriter {
   async #nextLetters(topic: TopicImage, copiesRecords: boolean): Promise<RecordInput[]> {
     const { clock, codecs, partition, store } = this.#options;
     const { cleanupPolicy, maxMessageBytes } = store.config.logConfig(ownTopicConfigs(store.image, topic));
-    const [room, needsKeys] = [maxMessageBytes - BATCH_HEADER_BYTES, cleanupPolicy.includes("compact")];
+    const room = maxMessageBytes - BATCH_HEADER_BYTES;
+    const needsKeys = cleanupPolicy.includes("compact");
     const originals = copiesRecords ? new OriginalRecords(partition, codecs) : null;
     const letters: RecordInput[] = [];
     let bytes = 0;

@@ -32,7 +32,8 @@ export class RecordTally {
 
   /** Rejects with KafkaError or DiskFault. */
   async count(ranges: readonly Range[], turn: Turn): Promise<number> {
-    let [total, stretches] = [0, [] as Stretch[]];
+    let total = 0;
+    let stretches = [] as Stretch[];
     for (const { from, to } of ranges) {
       const known = this.#stretches.filter((each) => each.from >= from && each.to <= to);
       const front = await this.#read({ from, to: known[0]?.from ?? to }, turn);

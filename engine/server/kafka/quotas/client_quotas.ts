@@ -191,7 +191,8 @@ export class ClientQuotas implements Quotas {
   #limitedCredit(user: string, clientId: string): Limited<Credit> | null {
     const found = this.#rules.ofClient("controller_mutation_rate", user, clientId);
     if (found === null) return null;
-    const [{ limit }, sharedBy] = [found, keyOf(found.sharedBy)];
+    const { limit } = found;
+    const sharedBy = keyOf(found.sharedBy);
     const key = this.#credits.size < SHARES_MAX || this.#credits.has(sharedBy) ? sharedBy : "";
     const limited = { limit, meter: this.#credits.get(key)?.meter ?? new Credit(this.#mutationWindows) };
     this.#credits.set(key, limited);

@@ -37,7 +37,8 @@ export function removeNodes(flags: Flags, texts: readonly string[], terminal: Te
   const advice = "name the nodes by their ids, as in `millrace cluster remove 3`";
   if (texts.length === 0) throw new UsageError(advice);
   const selection = parseNodeIds(texts, advice);
-  const [allowsFewer, allowsLoss] = [flags.switch("fewer-replicas"), flags.switch("lose-records")];
+  const allowsFewer = flags.switch("fewer-replicas");
+  const allowsLoss = flags.switch("lose-records");
   return withCluster(flags, async (cluster) => {
     const quorum = await withRetries(() => describeQuorum(cluster));
     const known = new Set([

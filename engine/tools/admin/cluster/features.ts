@@ -56,7 +56,8 @@ Example:
 };
 
 function updatesOf(flags: Flags, upgradeType: number): FeatureUpdate[] {
-  const [release, hasFeatures] = [flags.text("release-version"), flags.list("feature").length > 0];
+  const release = flags.text("release-version");
+  const hasFeatures = flags.list("feature").length > 0;
   if (release !== undefined) {
     if (hasFeatures) throw new UsageError("give either --release-version or --feature");
     return Array.from(releaseFeatures(releaseLevel(release)))

@@ -14,7 +14,8 @@ export function parseNodeIds(texts: readonly string[], advice: string): NodeSele
   for (const text of texts.flatMap((each) => each.split(","))) {
     const match = /^(\d+)(\.\.(\d*))?$/.exec(text.trim());
     if (match === null) throw new UsageError(advice);
-    const [first, last] = [Number(match[1]), match[3] ? Number(match[3]) : Infinity];
+    const first = Number(match[1]);
+    const last = match[3] ? Number(match[3]) : Infinity;
     if (last < first) throw new UsageError(`${text}: write the lower ID first`);
     if (match[2] === undefined) named.push(first);
     else ranges.push([first, last]);

@@ -89,7 +89,8 @@ function rescueZnodes(options: StoreOptions): number {
   const expected = { clusterId: null, nodeId: config.nodeId };
   const { directory } = holdAll({ ...options, expected, configNow: () => config });
   try {
-    const [{ loss, state }, replica] = [readZnodes(disk, folder), readReplica(disk, folder)];
+    const { loss, state } = readZnodes(disk, folder);
+    const replica = readReplica(disk, folder);
     if (loss !== null) options.logger.warn("only the intact part of the log is used", { loss });
     writeFreshStart(disk, folder, state, clock.wallMs());
     const directoryId = newDirectoryId(random);

@@ -87,7 +87,7 @@ function groupOf(cell: string, wanted: ReadonlySet<string>, isGuarded: boolean):
 function rowsOf(source: string, text: string, needsGroup: boolean): Row[] {
   const rows: Row[] = [];
   let layouts: readonly Layout[] = needsGroup ? [WITH_GROUP] : [WITHOUT_GROUP, WITH_GROUP];
-  for (let [at, next] = [0, 1]; at < text.length;) {
+  for (let at = 0, next = 1; at < text.length;) {
     const line = next;
     const [whole] = /^[^\r\n]*(?:\r\n?|\n|$)/.exec(text.slice(at))!;
     const refuse = (why: string): UsageError =>

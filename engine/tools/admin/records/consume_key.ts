@@ -30,7 +30,8 @@ export async function* recordsOfKey(connection: Connection, reading: KeyReading)
   try {
     const wish = { partitionCount: 1, configs: null, verify: ignore };
     const topic = new TopicPartitions(session, await backend.openTopic(reading.topic, wish));
-    const [key, idle] = [new SearchKey(utf8Of(reading.key), reading.key), new AbortController()];
+    const key = new SearchKey(utf8Of(reading.key), reading.key);
+    const idle = new AbortController();
     const withKey = ({ headers, offset, timestamp, value }: FetchedRecord): StoredRecord =>
       ({ offset, timestamp, key: key.bytes, value, headers }) as StoredRecord;
     const shared = { key, skipsDeleted: false, wantsText: false, stop: { aborted: false } };

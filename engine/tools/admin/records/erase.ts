@@ -49,7 +49,8 @@ Examples:
   millrace erase -b ./data --topic chats --prefix tenant-7/
   millrace erase --topic users --purge-only`,
   run(flags, _positionals, terminal) {
-    const [name, erasure] = [flags.required("topic", "name the topic to erase from"), erasureOf(flags)];
+    const name = flags.required("topic", "name the topic to erase from");
+    const erasure = erasureOf(flags);
     if (isInternalTopic(name)) throw new UsageError(`${name} is an internal topic, which only the brokers write to`);
     return withCluster(flags, async (cluster, connection) => {
       await existingTopic(cluster, name);
@@ -82,7 +83,8 @@ function erasureOf(flags: Flags): Erasure | null {
     const bytes = flags.switch("base64") ? decoded(text) : Buffer.from(text);
     return [text, isPrefix ? new KeyPrefix(bytes) : new SearchKey(bytes)];
   };
-  const [before, partition] = [flags.number("before"), flags.number("partition")];
+  const before = flags.number("before");
+  const partition = flags.number("partition");
   const options = { ...(before !== undefined && { before }), ...(partition !== undefined && { partition }) };
   return { keys: new Map(flags.list(isPrefix ? "prefix" : "key").map(keyOf)), options };
 }

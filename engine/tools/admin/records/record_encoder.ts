@@ -84,7 +84,8 @@ export class RecordEncoder {
   }
 
   async #versionWith(part: Part, hash: string): Promise<RegisteredSchema | null> {
-    const [key, subject] = [`${part} ${hash}`, this.#subjectOf(part)];
+    const key = `${part} ${hash}`;
+    const subject = this.#subjectOf(part);
     if (this.#versions.has(key)) return this.#versions.get(key)!;
     let same: RegisteredSchema | null = null;
     for (const version of ((await this.#registry.versions(subject).catch(nullIfMissing)) ?? []).toReversed()) {

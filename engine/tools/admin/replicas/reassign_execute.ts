@@ -21,7 +21,8 @@ export const DIRECTORY_TIMEOUT_MS = 10_000;
 
 export async function executeReassignment(cluster: Cluster, flags: Flags, terminal: Terminal): Promise<number> {
   const wanted = readReassignment(flags.required("reassignment-json-file", "say which partitions go where"));
-  const [rate, directoryRate] = [flags.number("throttle"), flags.number("replica-alter-log-dirs-throttle")];
+  const rate = flags.number("throttle");
+  const directoryRate = flags.number("replica-alter-log-dirs-throttle");
   const timeoutMs = flags.number("timeout") ?? DIRECTORY_TIMEOUT_MS;
   const say = (text: string) => {
     if (!flags.switch("json")) terminal.out(text);

@@ -75,7 +75,8 @@ Examples:
 function requestOf(flags: Flags): Request {
   const ids = (name: string): NodeSelection =>
     parseNodeIds(flags.list(name), `--${name}: give node IDs such as 3,4 or a range such as 0..4 or 3..`);
-  const [throttle, timeout] = [flags.text("throttle"), flags.text("timeout")];
+  const throttle = flags.text("throttle");
+  const timeout = flags.text("timeout");
   return {
     drain: ids("drain"),
     undrain: ids("undrain"),
@@ -109,7 +110,8 @@ async function waitForBrokers(
   silenceMsMax: number,
   terminal: Terminal,
 ): Promise<void> {
-  let [most, sinceMs] = [-1, performance.now()];
+  let most = -1;
+  let sinceMs = performance.now();
   for (;;) {
     let count = 0;
     try {
@@ -134,12 +136,14 @@ async function waitForBrokers(
 }
 
 async function rebalance(admin: BalanceAdmin, request: Request, flags: Flags, terminal: Terminal): Promise<void> {
-  const [isJson, isDryRun] = [flags.switch("json"), flags.switch("dry-run")];
+  const isJson = flags.switch("json");
+  const isDryRun = flags.switch("dry-run");
   if (request.brokersWanted !== undefined)
     await waitForBrokers(admin, request.brokersWanted, request.silenceMsMax, terminal);
   const { layout: found, running } = await survey(admin, pause);
   const ids = found.brokers.map(({ id }) => id);
-  const [drain, undrain] = [selectNodes(request.drain, ids), selectNodes(request.undrain, ids)];
+  const drain = selectNodes(request.drain, ids);
+  const undrain = selectNodes(request.undrain, ids);
   const both = drain.find((id) => undrain.includes(id));
   if (both !== undefined) throw new UsageError(`node ${both} is in both --drain and --undrain`);
   if (flags.has("drain") && !flags.has("undrain") && drain.length === 0) {

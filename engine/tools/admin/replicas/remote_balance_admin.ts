@@ -19,7 +19,8 @@ import { allPartitions, currentReassignments, electLeaders, reassign } from "./r
 
 const DESCRIBE = { request: describeConfigsRequest, response: describeConfigsResponse } as const;
 const ALTER = { request: incrementalAlterConfigsRequest, response: incrementalAlterConfigsResponse } as const;
-const [SET, DELETE] = [0, 1];
+const SET = 0;
+const DELETE = 1;
 /** The first version of DescribeCluster that can list fenced brokers. */
 const FENCED_SINCE = 2;
 

@@ -106,7 +106,8 @@ interface ResourceOperations {
 }
 
 function resourceOperationsOf(flags: Flags, resources: readonly Resource[]): ResourceOperations[] {
-  const [isProducer, isConsumer] = [flags.switch("producer"), flags.switch("consumer")];
+  const isProducer = flags.switch("producer");
+  const isConsumer = flags.switch("consumer");
   if (!isProducer && !isConsumer) {
     const operations = operationsOf(flags);
     return resources.map((resource) => ({ resource, operations }));

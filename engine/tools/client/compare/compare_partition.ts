@@ -55,7 +55,9 @@ async function compareUpTo(
   found: Differences,
   onProgress: OnProgress,
 ): Promise<PartitionComparison["compared"]> {
-  let [from, to, perRecordBelow] = [end, 0, 0];
+  let from = end;
+  let to = 0;
+  let perRecordBelow = 0;
   for (let offset = 0; offset < end;) {
     const perRecord = offset < perRecordBelow || found.hasSuspects;
     const step = await replicas.read(offset, end, perRecord);

@@ -163,7 +163,8 @@ export function withEncoded<Kind extends RecordInput>(record: Kind, part: Part, 
     "id" in schemaId
       ? framed(schemaId.id, indexes)
       : Buffer.concat([Uint8Array.of(GUID_MAGIC), Buffer.from(schemaId.guid.replaceAll("-", ""), "hex"), indexes]);
-  const [header, old] = [{ key: headerName(part), value }, record.headers ?? []];
+  const header = { key: headerName(part), value };
+  const old = record.headers ?? [];
   const headers = former === undefined ? [...old, header] : old.map((each) => (each === former ? header : each));
   return { ...record, [part]: payload.subarray(indexes.length), headers };
 }

@@ -90,7 +90,8 @@ function tlsOf(given: Properties, readPem: PemReader): TlsSettings {
   }
   const problems: string[] = [];
   const tls = readTlsSettings((name) => {
-    const [source = name, value = null] = [sources.get(name), settings.get(name)];
+    const source = sources.get(name) ?? name;
+    const value = settings.get(name) ?? null;
     return value !== null && PEM_FILES.includes(source) ? readPem(source, value) : value;
   }, problems);
   if (problems.length > 0) throw new UsageError(problems.join("; "));

@@ -53,7 +53,8 @@ export class Chart {
   }
 
   #draw(): void {
-    const [points, pointer] = [this.#points, this.#pointer];
+    const points = this.#points;
+    const pointer = this.#pointer;
     const end = points.at(-1)?.time ?? 0;
     const spanMs = Math.max(SPAN_MS_MIN, end - (points.at(0)?.time ?? 0));
     const xOf = (time: number) => 100 - ((end - time) / spanMs) * 100;

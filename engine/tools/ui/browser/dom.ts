@@ -34,7 +34,8 @@ function nodesOf(child: Child): Node[] {
  * the only handler that is copied, so input fields must be outside the refreshed subtree.
  */
 export function show(parent: Element, ...children: readonly Child[]): void {
-  const [old, fresh] = [[...parent.childNodes], nodesOf(children)];
+  const old = [...parent.childNodes];
+  const fresh = nodesOf(children);
   fresh.forEach((node, at) => (at < old.length ? update(old[at], node) : parent.append(node)));
   for (const node of old.slice(fresh.length)) node.remove();
 }

@@ -19,10 +19,12 @@ interface Region {
 function changedRegion(before: readonly string[], after: readonly string[]): Region {
   const [old, fresh] = [before, after].map((lines) => lines.map((line) => line.replace(/,$/, "")));
   const shortest = Math.min(old.length, fresh.length);
-  let [head, tail] = [0, 0];
+  let head = 0;
+  let tail = 0;
   while (head < shortest && old[head] === fresh[head]) head++;
   while (head + tail < shortest && old.at(-1 - tail) === fresh.at(-1 - tail)) tail++;
-  const [rows, columns] = [old.length - head - tail, fresh.length - head - tail];
+  const rows = old.length - head - tail;
+  const columns = fresh.length - head - tail;
   const isSame = (row: number, column: number): boolean => old[head + row] === fresh[head + column];
   return { head, tail, rows, columns, isSame, isCompared: rows * columns <= CELLS_MAX };
 }
@@ -40,14 +42,15 @@ export function lineDiff(before: readonly string[], after: readonly string[]): D
   const common = (row: number, column: number): number =>
     isCompared && row < rows && column < columns ? table[row * columns + column] : 0;
   for (let cell = table.length - 1; cell >= 0; cell--) {
-    const [row, column] = [Math.floor(cell / columns), cell % columns];
+    const row = Math.floor(cell / columns);
+    const column = cell % columns;
     table[cell] = isSame(row, column)
       ? common(row + 1, column + 1) + 1
       : Math.max(common(row + 1, column), common(row, column + 1));
   }
   const same = (text: string): DiffLine => ({ kind: "same", text });
   const lines = after.slice(0, head).map(same);
-  for (let [row, column] = [0, 0]; row < rows || column < columns;) {
+  for (let row = 0, column = 0; row < rows || column < columns;) {
     if (row < rows && column < columns && isSame(row, column)) {
       lines.push(same(after[head + column++]));
       row++;

@@ -69,7 +69,8 @@ const KEYS = [
 const THEME_KEY = "millrace.theme";
 const RETRY_MS = 1_000;
 
-const [side, main] = [h("aside"), h("main.stack", { tabIndex: -1 })];
+const side = h("aside");
+const main = h("main.stack", { tabIndex: -1 });
 let leaving = new AbortController();
 /** The session that the current view was rendered for, or null if there is no view yet. */
 let drawnFor: Session | null = null;

@@ -54,7 +54,8 @@ export function overviewView(view: View): Child {
     ["cpuPercent", new Chart("CPU", (share) => `${share} %`, 4)],
     ["memoryBytes", new Chart("Memory", size, 5)],
   ] as const;
-  const [volumes, busiest] = [h("div"), h("div")];
+  const volumes = h("div");
+  const busiest = h("div");
   const liveTitle = h("h2", {}, "Live");
   const volumesTitle = h("h2", {}, "Volumes");
   const busiestTitle = h("h2", {}, "Busiest topics");

@@ -131,7 +131,9 @@ export class PartInput {
 
   /** Why the part may not suit the consumers of the topic. */
   get warning(): string | null {
-    const [check, subject, format] = [this.#check, this.#topicSubject, this.#current];
+    const check = this.#check;
+    const subject = this.#topicSubject;
+    const format = this.#current;
     if (check === null || this.#isNull || format === "subject") return null;
     if ("problem" in check) return `The subject ${subject} could not be checked: ${check.problem}`;
     if (!check.exists) return null;
@@ -159,7 +161,8 @@ export class PartInput {
   }
 
   #changeFormat(): void {
-    const [from, to] = [this.#current, this.#format.value];
+    const from = this.#current;
+    const to = this.#format.value;
     if (!this.#isTyped && from !== UNDECIDED && (from === "base64") !== (to === "base64")) {
       const converted = to === "base64" ? base64Of(this.text) : editableTextOf(this.input.value);
       if (converted === null || (this.input instanceof HTMLInputElement && converted.includes("\n"))) {

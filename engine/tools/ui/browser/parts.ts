@@ -119,7 +119,9 @@ export interface Live {
 
 /** A part of a view that refreshes periodically. While refreshes fail or hang, it dims and dates its last content. */
 export function live({ signal }: View, draw: (refresh: () => void) => Promise<Child>, everyMs = REFRESH_MS): Live {
-  const [trouble, content, sign] = [h("div"), h("div.stack.content"), loading()];
+  const trouble = h("div");
+  const content = h("div.stack.content");
+  const sign = loading();
   const element = h("div.stack.live", {}, trouble, content);
   let newest = 0;
   let drawnAt: number | null = null;
@@ -194,7 +196,8 @@ export interface Column<Row> {
 }
 
 export function listQuery(): ListQuery {
-  const [sort, skip] = [chosen("sort") || "name", Number(chosen("skip"))];
+  const sort = chosen("sort") || "name";
+  const skip = Number(chosen("skip"));
   return { filter: chosen("filter"), sort, descending: chosen("down") !== "", skip };
 }
 

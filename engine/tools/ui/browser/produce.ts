@@ -38,7 +38,8 @@ export function produceDialog(topic: string, done: () => void, source: Source | 
     readOnly: source !== null && source.headerCount > source.headers.length,
     oninput: () => show(preview, previewOf(headers.value)),
   });
-  const [typedHeaders, wasNull] = [headers.value, source?.value === null];
+  const typedHeaders = headers.value;
+  const wasNull = source?.value === null;
   const isNull = h("input", { type: "checkbox", checked: wasNull, onchange: () => value.setNull(isNull.checked) });
   value.setNull(wasNull);
   const send = async (): Promise<string> => {

@@ -82,7 +82,8 @@ export class ProduceTarget {
   }
 
   async #check(delayMs: number): Promise<void> {
-    const [own, topic] = [++this.#newest, this.#topic.value];
+    const own = ++this.#newest;
+    const topic = this.#topic.value;
     const hasRegistry = knownSession()?.node?.hasRegistry === true;
     const names = ["key", "value"] as const;
     for (const name of hasRegistry ? names : []) this.#parts[name].setSubject(`${topic}-${name}`, null);

@@ -159,7 +159,8 @@ function linesOf({ references, text }: SubjectView): string[] {
 }
 
 function differences(before: SubjectView, after: SubjectView): Child {
-  const [old, fresh] = [linesOf(before), linesOf(after)];
+  const old = linesOf(before);
+  const fresh = linesOf(after);
   const lines = lineDiff(old, fresh);
   const total = (wanted: string): number => lines.filter(({ kind }) => kind === wanted).length;
   const isShown = lines.map((_, at) =>

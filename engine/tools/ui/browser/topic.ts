@@ -18,7 +18,8 @@ import { settingList } from "./settings.ts";
 import { topicState } from "./topics.ts";
 
 export function topicView(view: View, topic: string, tab = "messages"): Child {
-  const [rates, sizes] = [new Chart("Messages in", rate), new Chart("Size", size, 1)];
+  const rates = new Chart("Messages in", rate);
+  const sizes = new Chart("Size", size, 1);
   let content = "all of its messages";
   let jobs = "";
   const top = live(view, async () => {

@@ -118,7 +118,8 @@ async function kafkajs(way: Way): Promise<string> {
     ...(authority !== "" && { ssl: tlsOptions(way) }),
     ...(mechanism !== "" && { sasl }),
   });
-  const [producer, consumer] = [kafka.producer(), kafka.consumer({ groupId: topic, maxWaitTimeInMs: 100 })];
+  const producer = kafka.producer();
+  const consumer = kafka.consumer({ groupId: topic, maxWaitTimeInMs: 100 });
   try {
     await producer.connect();
     await producer.send({ topic, messages: [{ value: topic }] });

@@ -167,7 +167,8 @@ async function runForeignCases(broker: BrokerUnderTest, ways: readonly Way[], op
   const KGO_TEST_SCRAM = `${ALICE.user}:${ALICE.password}`;
   if (await isReady([...KGO_SCRAM, ...KGO_TLS], franzGo, options)) {
     await runKgo(broker, only(KGO_SCRAM), 1, { KGO_TEST_SCRAM, KGO_TEST_SCRAM_SEEDS: SASL_PLAINTEXT });
-    const [ca, own] = [certificatePath("authority"), certificatePath("client")];
+    const ca = certificatePath("authority");
+    const own = certificatePath("client");
     await runKgo(broker, only(KGO_TLS), 1, { KGO_SEEDS: SSL, KGO_TEST_TLS: `ca:${ca},cert:${own},key:${own}` });
   }
   if (await isReady(LIBRDKAFKA, { obtain: obtainLibrdkafka }, options)) {

@@ -79,7 +79,8 @@ describe.skipIf(WHY_NOT !== null)("the Helm chart", () => {
 
   test("further brokers get their ports, and replace the pods", async () => {
     const external = 'external={"type":"NodePort","allowAnonymous":true}';
-    const [one, two] = [await render(external), await render(external, "brokersPerPod=2")];
+    const one = await render(external);
+    const two = await render(external, "brokersPerPod=2");
     const ports = [
       { name: "kafka", port: 9094, nodePort: 31092 },
       { name: "kafka-2", port: 9194, nodePort: 31192 },

@@ -116,7 +116,8 @@ describe.each(Object.keys(FILE_SYSTEMS) as FileSystemType[])("%s", (type) => {
     try {
       const jobs = await db.topic(TOPIC, { values: "bytes", config: PREALLOCATED });
       const other = await db.topic("other");
-      const [first, value] = [records.nextValue(LARGE_BYTES), records.nextValue(LARGE_BYTES)];
+      const first = records.nextValue(LARGE_BYTES);
+      const value = records.nextValue(LARGE_BYTES);
       records.acknowledge((await jobs.append({ value: first })).offset, first);
       await volume.failPreallocated(segment);
       const [stored] = await db.atomic().append(jobs, { value }).append(other, { value: 1 }).commit();

@@ -184,7 +184,8 @@ async function refusal(
 test.skipIf(WHY_NOT !== null)(
   "every refusal has the codes of Kafka's",
   async () => {
-    const [ours, theirs] = [await ownSide(), await kafkaSide()];
+    const ours = await ownSide();
+    const theirs = await kafkaSide();
     try {
       const versions = servedVersions().filter(
         ([name, version, api]) =>
@@ -200,7 +201,8 @@ test.skipIf(WHY_NOT !== null)(
           if (need.code === undefined) continue;
           const acls = allBut(need).map((acl) => ({ ...acl, host: HOST }));
           await Promise.all([ours.setAcls(acls), theirs.setAcls(acls)]);
-          const [our, their] = [await refusal(ours, ...served), await refusal(theirs, ...served)];
+          const our = await refusal(ours, ...served);
+          const their = await refusal(theirs, ...served);
           compared++;
           if (our !== their) different.push({ name, version, without: need.any.join(" or "), our, their });
         }

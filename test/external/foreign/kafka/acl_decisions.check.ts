@@ -123,7 +123,8 @@ async function compare(chance: Chance, rounds: number): Promise<number> {
       if (name === "*a") continue;
       const isAny = chance.is(0.3);
       const asked = [isAny ? "any" : "one", resourceType, name, principal, host, operation].join("|");
-      const [type, action] = [resourceType as ResourceType, operation as Operation];
+      const type = resourceType as ResourceType;
+      const action = operation as Operation;
       const isAllowed = isAny
         ? index.isAllowedOnAny({ principal, host }, type, action)
         : includesOperation(index.allowed({ principal, host }, type, name), action);

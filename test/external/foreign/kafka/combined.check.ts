@@ -29,10 +29,8 @@ const TIMEOUT_MS = 1_200_000;
 const WHY_NOT = whyNoKafka();
 if (WHY_NOT !== null) console.error(`skipped: combined nodes of both kinds: ${WHY_NOT}`);
 const MIXES = process.env["MILLRACE_MIXES"]?.split(",") ?? [];
-const [QUORUM_TOOL, FEATURE_TOOL] = [
-  "org.apache.kafka.tools.MetadataQuorumCommand",
-  "org.apache.kafka.tools.FeatureCommand",
-];
+const QUORUM_TOOL = "org.apache.kafka.tools.MetadataQuorumCommand";
+const FEATURE_TOOL = "org.apache.kafka.tools.FeatureCommand";
 const QUORUM = { topics: [{ topicName: "__cluster_metadata", partitions: [{ partitionIndex: 0 }] }] };
 
 const root = mkdtempSync(join(tmpdir(), "millrace-combined-"));

@@ -39,7 +39,8 @@ test.skipIf(whyNoKafka() !== null)(
     const dataDir = join(root, "data");
     {
       await using db = await openDatabase(dataDir);
-      const [orders, totals] = [await db.topic("orders"), await db.topic("totals")];
+      const orders = await db.topic("orders");
+      const totals = await db.topic("totals");
       // The database does not save the index of a small partition.
       await totals.append(Array.from({ length: 20_000 }, (_, at) => ({ key: `other-${at}`, value: 0 })));
       const position = await orders.position("projection");

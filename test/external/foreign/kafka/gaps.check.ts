@@ -47,7 +47,8 @@ test.skipIf(WHY_NOT !== null)(
   async () => {
     const lib = process.env["KAFKA_LIB"] ?? dirname(await kafkaJar("clients"));
     const { stdout } = await mustRun([...JAVA, "-cp", `${lib}/*`, join(import.meta.dir, "Surface.java")]);
-    const [theirs, known] = [stdout.trim().split("\n"), ours()];
+    const theirs = stdout.trim().split("\n");
+    const known = ours();
     expect(theirs.length).toBeGreaterThan(800);
     expect(theirs.filter((item) => !known.has(item)).sort()).toEqual([]);
   },

@@ -113,7 +113,8 @@ describe.skipIf(WHY_NOT !== null)("message formats 0 and 1", () => {
   test(
     "both brokers serve the same, to the Java consumer and to librdkafka",
     async () => {
-      const [ours, theirs] = [unpacked(), unpacked()];
+      const ours = unpacked();
+      const theirs = unpacked();
       const mine = await told(await Millrace.start({ dataDir: ours }));
       expect(await problemsIn(ours)).toBe("");
       expect(mine.kcat).toHaveLength(RECORDS);
@@ -126,13 +127,15 @@ describe.skipIf(WHY_NOT !== null)("message formats 0 and 1", () => {
   test(
     "both compact them into the same records, and open what the other left",
     async () => {
-      const [ours, theirs] = [unpacked(), unpacked()];
+      const ours = unpacked();
+      const theirs = unpacked();
       const mine = await compacted(await Millrace.start({ dataDir: ours, args: settings }), ours);
       expect(await problemsIn(ours)).toBe("");
       const yours = await compacted(await Kafka.start({ dataDir: theirs, properties: CLEANER }), theirs);
       expect(mine.length).toBeLessThan(60);
       expect(mine).toEqual(yours);
-      const [myDump, yourDump] = [await dumped(ours), await dumped(theirs)];
+      const myDump = await dumped(ours);
+      const yourDump = await dumped(theirs);
       expect(myDump).toEqual(yourDump);
       expect(myDump.every((line) => line.startsWith("magic: 2"))).toBe(true);
       expect(await problemsIn(theirs), "millrace check of what Kafka compacted").toBe("");

@@ -73,7 +73,8 @@ function essence(line: string, before: string): string {
         .join(","),
     );
   };
-  const [fields, old] = [sorted(line), sorted(before)];
+  const fields = sorted(line);
+  const old = sorted(before);
   const isChanged = fields.some((field, at) => at !== EPOCH && field !== old[at]);
   return fields.with(EPOCH, isChanged ? fields[EPOCH]! : "").join("|");
 }

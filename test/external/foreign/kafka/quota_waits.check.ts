@@ -26,7 +26,8 @@ test.skipIf(WHY_NOT !== null)(
       const limit = chance.one([0.5, 3, 10, 1000, 1_000_000]);
       const begin = `new ${windows.count} ${windows.ms} ${limit}`;
       lines.push(begin);
-      const [rate, credit] = [new WindowedRate(windows), new Credit(windows)];
+      const rate = new WindowedRate(windows);
+      const credit = new Credit(windows);
       let now = BEGAN_AT_MS;
       for (let step = 0; step < STEPS; step++) {
         now += chance.is(0.1) ? chance.below(3 * windows.count * windows.ms) : chance.below(windows.ms);

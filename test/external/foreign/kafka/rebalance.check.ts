@@ -21,10 +21,8 @@ test.skipIf(whyNoKafka() !== null)(
   async () => {
     const controller = await startController(root);
     running.push(controller.kafka);
-    const [kafka, ours] = [
-      await BrokerSlot.create(root, controller, 1, {}),
-      await BrokerSlot.create(root, controller, 2, {}),
-    ];
+    const kafka = await BrokerSlot.create(root, controller, 1, {});
+    const ours = await BrokerSlot.create(root, controller, 2, {});
     const run = (line: string, input = "") => millrace([...line.split(" "), "-b", kafka.address], input);
     const says = async (line: string): Promise<string> => {
       const { code, error, out } = await run(line);

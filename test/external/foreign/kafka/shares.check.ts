@@ -45,7 +45,8 @@ const PROPERTIES = {
   "group.share.assignment.interval.ms": "0",
   "group.share.record.lock.duration.ms": "60000",
 };
-const [GROUP_RESOURCE, RECORD_LIMIT] = [32, 1];
+const GROUP_RESOURCE = 32;
+const RECORD_LIMIT = 1;
 
 const root = mkdtempSync(join(tmpdir(), "millrace-shares-"));
 let ports: number[] = [];
@@ -188,7 +189,8 @@ async function play(seed: number): Promise<void> {
   }
   const held = [new Map<number, number>(), new Map<number, number>()];
   const finished = new Set<number>();
-  let [end, letterCount] = [0, 0];
+  let end = 0;
+  let letterCount = 0;
   for (let step = 0; step < STEPS; step++) {
     const member = below(2);
     const own = held[member]!;

@@ -62,7 +62,9 @@ describe.skipIf(WHY_NOT !== null)("Kafka and Millrace", () => {
   afterEach(() => Program.killAll());
 
   test("take turns on one data directory", async () => {
-    const [dataDir, remote, port] = [path(), path(), freePort()];
+    const dataDir = path();
+    const remote = path();
+    const port = freePort();
     await formatKafka({ dataDir });
     const startOurs = () => Millrace.start({ dataDir, args: ["--remote", remote, ...SOON] });
     const startKafka = () => Kafka.start({ dataDir, port, properties: { ...commonOf(remote), ...STAND_IN } });
@@ -76,7 +78,9 @@ describe.skipIf(WHY_NOT !== null)("Kafka and Millrace", () => {
   });
 
   test("hand a partition to each other in one cluster, and the new replica starts from the store", async () => {
-    const [dir, common, port] = [path(), commonOf(path()), freePort()];
+    const dir = path();
+    const common = commonOf(path());
+    const port = freePort();
     const controller = await startController(dir, { ...common, ...STAND_IN });
     await startNode(`${dir}/kafka`, brokerProperties(controller, 1, port, { ...common, ...STAND_IN }));
     const topic = await new TieredTopic({ address: `127.0.0.1:${port}` }).create();

@@ -123,7 +123,9 @@ describe.skipIf(WHY_NOT !== null)("under load", () => {
   test(
     "a directory of the previous release grows to three nodes, which go on without it",
     async () => {
-      const [first, second, third] = [machine(), machine(), machine()];
+      const first = machine();
+      const second = machine();
+      const third = machine();
       first.command = await previousRelease();
       await first.start();
       await first.says("topics --create --topic orders --partitions 3");

@@ -46,7 +46,8 @@ export class Recorder {
 
   /** Returns a test of whether each key has had `count` reads and acknowledged writes that began from now on. */
   progress(count: number): () => boolean {
-    const [from, moment] = [this.history.length, this.#moments];
+    const from = this.history.length;
+    const moment = this.#moments;
     return () => {
       const later = this.history.slice(from).filter(({ call }) => call > moment);
       const hasEnough = (key: string, outcome: Operation["outcome"]): boolean =>

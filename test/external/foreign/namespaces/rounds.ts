@@ -64,7 +64,8 @@ async function playRound(round: number): Promise<void> {
     await Bun.sleep(chance.below(FAULT_MS_MAX));
   }
   if (!isFirstTurn && chance.is(0.3)) {
-    const [second, next] = [chance.one(plan.faults), chance.one(others).id];
+    const second = chance.one(plan.faults);
+    const next = chance.one(others).id;
     tell(`  and ${second}, node ${next}`);
     await strike(second, next);
     await Bun.sleep(chance.below(FAULT_MS_MAX));

@@ -25,7 +25,8 @@ if (WHY_NOT !== null) console.error(`skipped: the comparison with Apache Avro: $
 async function ask(questions: readonly (readonly string[])[]): Promise<string[]> {
   const dir = mkdtempSync(join(tmpdir(), "millrace-avro-"));
   try {
-    const [input, output] = [join(dir, "questions"), join(dir, "answers")];
+    const input = join(dir, "questions");
+    const output = join(dir, "answers");
     writeFileSync(input, questions.map((fields) => `${fields.join("\t")}\n`).join(""));
     const java = [...JAVA, "-Xmx512M", ...SHORT_LIVED, "-cp", `${LIB}/*`];
     await mustRun([...java, join(import.meta.dir, "AvroOracle.java"), input, output], { timeoutMs: TIMEOUT_MS });
@@ -113,7 +114,8 @@ describe.skipIf(WHY_NOT !== null)(`Apache Avro agrees (MILLRACE_SEED=${SEED})`, 
       const texts = Array.from({ length: PAIRS / 5 }, () => mutatedText(anySchema(), random, extra));
       const responses = await ask(texts.map((text) => ["text", text]));
       const differences = texts.flatMap((text, index) => {
-        const [ours, theirs] = [textOrError(text), responses[index]!];
+        const ours = textOrError(text);
+        const theirs = responses[index]!;
         const isSame =
           ours === theirs || (ours.startsWith("ERROR") ? theirs.startsWith("ERROR") : OLDER_SYNTAX.test(theirs));
         return isSame ? [] : [`${text}\nours ${ours}\nAvro ${theirs}`];

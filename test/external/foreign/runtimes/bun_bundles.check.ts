@@ -170,7 +170,8 @@ test.each([
   [["--compile", "--outfile=out/app"], ["./app"]],
   [["--compile", "--bytecode", "--outfile=out/app"], ["./app"]],
 ])("`bun build` with %j makes an application that needs no node_modules", async (flags, command) => {
-  const [project, cwd] = [copyOfProject(), newDir()];
+  const project = copyOfProject();
+  const cwd = newDir();
   await mustRun([BUN.binary, "build", ...flags, "app.mjs"], { cwd: project });
   cpSync(join(project, "out"), cwd, { recursive: true });
   rmSync(project, { recursive: true });

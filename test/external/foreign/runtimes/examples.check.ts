@@ -194,7 +194,8 @@ test("a backup written by Node.js restores", async () => {
 });
 
 test("a clone without a C compiler runs the README's example as printed, and refuses a stale build", async () => {
-  const [clone, bin] = [newDir(), newDir()];
+  const clone = newDir();
+  const bin = newDir();
   // A copy has the uncommitted changes too.
   for (const name of ["engine", "native", "package.json", "package-lock.json", "bunfig.toml", "tsconfig.json"]) {
     cpSync(join(ROOT, name), join(clone, name), { recursive: true });

@@ -75,7 +75,8 @@ test("Bun loads the library and the test kit from one bundle", async () => {
 });
 
 test("the log and the test kit run on Node.js", async () => {
-  const [promises, outdir] = [join(ROOT, "test/system/promises"), join(cwd, "promises")];
+  const promises = join(ROOT, "test/system/promises");
+  const outdir = join(cwd, "promises");
   await Bun.build({
     entrypoints: ["embedding.ts", "test_kit.ts"].map((name) => join(promises, name)),
     outdir,
@@ -102,7 +103,8 @@ test("the database programs run on Node.js", async () => {
 });
 
 test("each runtime reads what the others have written, in every codec, with and without the native library", async () => {
-  const [dir, writers] = [newDir(), [] as string[]];
+  const dir = newDir();
+  const writers = [] as string[];
   for (const env of [{}, PORTABLE]) {
     for (const runtime of ALL) {
       writers.push(`${runtime.name} ${writers.length}`);
@@ -139,7 +141,8 @@ describe.each([
 
 describe.each(OTHER_RUNTIMES.map((one) => [one.name, one] as const))("%s", (_, runtime) => {
   test("loses nothing acknowledged to kill -9", async () => {
-    const [dir, random] = [newDir(), new SeededRandom(seedFromEnvironment())];
+    const dir = newDir();
+    const random = new SeededRandom(seedFromEnvironment());
     const load = new Load({
       topics: [
         { name: "plain", partitions: 3, configs: {} },
@@ -182,7 +185,8 @@ describe.each(OTHER_RUNTIMES.map((one) => [one.name, one] as const))("%s", (_, r
   });
 
   test("needs no Bun and no other process for the lock, which a refused open in a Worker leaves in place", async () => {
-    const [dir, packages] = [newDir(), ["bun", "@oven"].map((name) => join(cwd, "node_modules", name))];
+    const dir = newDir();
+    const packages = ["bun", "@oven"].map((name) => join(cwd, "node_modules", name));
     for (const path of packages) renameSync(path, `${path}.away`);
     try {
       const env = { ...RUNTIME_ENV, ...PORTABLE, PATH: "/nowhere" };
@@ -322,7 +326,8 @@ describe("the toolchains of docs/reference/toolchains.md", () => {
     const trace = `require(process.argv[1]).nodeFileTrace(["codecs.cjs"])
       .then(({ fileList }) => console.log(JSON.stringify([...fileList])));`;
     const { stdout } = await program(NODE, ["-e", trace, join(PACKAGES, "@vercel/nft")]);
-    const [files, folder] = [JSON.parse(stdout) as string[], join(base, "traced")];
+    const files = JSON.parse(stdout) as string[];
+    const folder = join(base, "traced");
     expect(files.filter((file) => /\.[ch]$|^node_modules\/(bun|@oven)\//.test(file))).toEqual([]);
     expect(files).toContain("node_modules/millrace/prebuilt/thread.cjs");
     for (const file of files) cpSync(join(cwd, file), join(folder, file));

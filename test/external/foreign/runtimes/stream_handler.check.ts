@@ -26,7 +26,8 @@ test.each([
   ["Deno.serve", DENO, "Deno.serve(address, streams.fetch);"],
   ["Hono on Node.js", NODE, IN_HONO],
 ] as const)("%s", async (name, runtime, mount) => {
-  const [port, script] = [freePort(), join(cwd, `${name}.mjs`)];
+  const port = freePort();
+  const script = join(cwd, `${name}.mjs`);
   writeFileSync(
     script,
     `import { openDatabase, streamHandler } from "millrace";

@@ -82,7 +82,8 @@ const actions = {
   async deleteTopic() {
     const broker = await startBroker({ dir, port: 0, properties: { "log.segment.delete.delay.ms": 0 }, logger });
     const kafka = clientOf([`127.0.0.1:${broker.port}`]);
-    const [admin, producer] = [kafka.admin(), kafka.producer()];
+    const admin = kafka.admin();
+    const producer = kafka.producer();
     await Promise.all([admin.connect(), producer.connect()]);
     for (const value of ["first", "second"]) {
       await admin.createTopics({ topics: [{ topic: "doomed" }] });
@@ -107,7 +108,8 @@ const actions = {
   async testKit() {
     const broker = await testBroker({ brokers: 2, topics: { orders: { config: { "retention.ms": 3_600_000 } } } });
     const kafka = clientOf(broker.brokers);
-    const [producer, consumer] = [kafka.producer(), kafka.consumer({ groupId: "g", maxWaitTimeInMs: 100 })];
+    const producer = kafka.producer();
+    const consumer = kafka.consumer({ groupId: "g", maxWaitTimeInMs: 100 });
     await producer.connect();
     await producer.send({ topic: "orders", messages: [{ value: "tea" }] });
     await consumer.subscribe({ topic: "orders", fromBeginning: true });

@@ -21,7 +21,9 @@ test.skipIf(WHY_NOT !== null)(
   async () => {
     await fetchJars("pom-3.9.xml", LIB);
     await using scratch = new Ensemble("millrace", 1);
-    const [jaas, properties, port] = [join(scratch.root, "jaas"), join(scratch.root, "server.properties"), freePort()];
+    const jaas = join(scratch.root, "jaas");
+    const properties = join(scratch.root, "server.properties");
+    const port = freePort();
     const module = "org.apache.zookeeper.server.auth.DigestLoginModule required";
     writeFileSync(
       jaas,

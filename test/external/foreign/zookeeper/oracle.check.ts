@@ -52,10 +52,13 @@ class Side {
 
 async function compare(ensembles: readonly Ensemble[], count: number): Promise<Set<number>> {
   const random = new SeededRandom(seedFromEnvironment());
-  const [calls, errors] = [new RandomCalls(random), new Set<number>()];
+  const calls = new RandomCalls(random);
+  const errors = new Set<number>();
   const sides = await Promise.all(ensembles.map((ensemble) => Side.of(ensemble)));
   for (let number = 0; number < count; number++) {
-    const [index, closes, call] = [random.between(0, 2), random.between(0, 199) === 0, calls.next()];
+    const index = random.between(0, 2);
+    const closes = random.between(0, 199) === 0;
+    const call = calls.next();
     const replies = await Promise.all(
       sides.map(({ clients }) =>
         closes ? clients[index]!.call(Op.CLOSE_SESSION) : clients[index]!.call(call.op, call.write),
@@ -80,7 +83,8 @@ async function compare(ensembles: readonly Ensemble[], count: number): Promise<S
 /** Lists all persistent znodes. Child counts are omitted because they depend on ephemeral znodes. */
 async function contents(client: ZooClient, path = "/"): Promise<unknown[]> {
   const { body } = await client.read(Op.GET_DATA, path);
-  const [data, { isEphemeral, versions, zxids }] = [body.buffer()?.join(), readStat(body, (zxid) => zxid)];
+  const data = body.buffer()?.join();
+  const { isEphemeral, versions, zxids } = readStat(body, (zxid) => zxid);
   if (isEphemeral) return [];
   const acl = (await client.call(Op.GET_ACL, (out) => out.string(path))).body.acl();
   const below = await Promise.all((await client.children(path)).map((name) => contents(client, join(path, name))));

@@ -36,9 +36,15 @@ const ODD_PATHS = [
 ];
 
 export function readStat(body: JuteReader, named: Named) {
-  const [czxid, mzxid, ctime, mtime] = [body.long(), body.long(), body.long(), body.long()];
+  const czxid = body.long();
+  const mzxid = body.long();
+  const ctime = body.long();
+  const mtime = body.long();
   const versions = [body.int(), body.int(), body.int()];
-  const [isEphemeral, length, children, pzxid] = [body.long() !== 0, body.int(), body.int(), body.long()];
+  const isEphemeral = body.long() !== 0;
+  const length = body.int();
+  const children = body.int();
+  const pzxid = body.long();
   return {
     zxids: [czxid, mzxid, pzxid].map(named),
     hasTime: ctime > 0 && mtime >= ctime,
@@ -77,7 +83,9 @@ export class RandomCalls {
         this.#pick([Op.EXISTS, Op.GET_DATA, Op.GET_CHILDREN, Op.GET_CHILDREN2]),
         this.#pick([true, false]),
       );
-    const [acl, version, type] = [this.#acl(), this.#version(), this.#random.between(1, 5)];
+    const acl = this.#acl();
+    const version = this.#version();
+    const type = this.#random.between(1, 5);
     const call = (op: number, write: (out: JuteWriter) => unknown, read: RandomCall["read"] = () => null) => ({
       op,
       text: JSON.stringify({ op, path, acl, version, type }),
@@ -111,7 +119,8 @@ export class RandomCalls {
   #change(kind: string, isInMulti = false): RandomCall {
     const path = this.#path();
     const data = this.#pick([null, Buffer.alloc(0), Buffer.from(String(this.#random.between(0, 99_999)))]);
-    const [version, acl] = [this.#version(), this.#acl()];
+    const version = this.#version();
+    const acl = this.#acl();
     const [createOp, flags] = this.#pick([
       [Op.CREATE, 0],
       [Op.CREATE2, 0],

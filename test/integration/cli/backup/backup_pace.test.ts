@@ -13,7 +13,8 @@ test.each([
   ["a fast disk as it likes", true, 0.1, []],
   ["a stopped node's volume as it likes", false, 1, []],
 ])("a backup reads %s", async (_name, isRunning, latencyMs, expected) => {
-  const [clock, steps] = [new ManualClock(), [] as number[]];
+  const clock = new ManualClock();
+  const steps = [] as number[];
   const disk = {
     exists: (path: string) => isRunning && path === "/data/.lock",
     directReader: () => ({ read: async () => clock.advance(latencyMs), close() {} }),
@@ -32,7 +33,8 @@ test.each([
   ["the data's volume in steps", 1, 4],
   ["another volume at once", 2, 0],
 ])("a backup writes to %s", async (_name, fileSystem, expected) => {
-  const [clock, disk] = [new ManualClock(), new SimulatedDisk()];
+  const clock = new ManualClock();
+  const disk = new SimulatedDisk();
   for (const dir of ["/data", "/backups"]) disk.makeDirectory(dir);
   disk.install("/data/.lock", new Uint8Array(0));
   Object.assign(disk, {

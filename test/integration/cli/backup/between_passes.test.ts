@@ -32,7 +32,9 @@ test.each([
   { what: "a commit that one partition lacks is left out", compacts: false, lagging: "t-0", value: "early" },
   { what: "a compaction moves the time", compacts: true, lagging: "", value: "late" },
 ])("$what", async ({ compacts, lagging, value }) => {
-  const [dir, later, backups] = [path(), path(), path()];
+  const dir = path();
+  const later = path();
+  const backups = path();
   await commit(dir, "early", false);
   const times = [await moment()];
   cpSync(dir, later, { recursive: true });
@@ -57,7 +59,9 @@ test.each([
 });
 
 test("an atomic write whose fsync spans the backup's time is restored whole", async () => {
-  const [dir, later, backups] = [path(), path(), path()];
+  const dir = path();
+  const later = path();
+  const backups = path();
   const write = async (target: string, value: string) => {
     await using db = await openDatabase(target);
     const topic = await db.topic("t", { partitions: 2, values: "text" });
@@ -68,7 +72,8 @@ test("an atomic write whose fsync spans the backup's time is restored whole", as
   await write(later, "late");
   const source = new LiveNode(systemDisk({ readOnly: true }), [dir]);
   // Each pass reads the checkpoints at its start and at its end, and the log starts are read before the second.
-  const [checkpoints, arrivals] = [source.checkpoints.bind(source), [[], [], [], ["t-1"], ["t-0"]]];
+  const checkpoints = source.checkpoints.bind(source);
+  const arrivals = [[], [], [], ["t-1"], ["t-0"]];
   source.checkpoints = () => {
     for (const name of arrivals.shift() ?? []) cpSync(`${later}/${name}`, `${dir}/${name}`, { recursive: true });
     return checkpoints();
@@ -83,7 +88,9 @@ test.each([
   ["with their segment", 3, true, ["1", "2", "3"]],
   ["by a rewrite of their segment, which moves the time", 2, true, ["3"]],
 ] as const)("records that are deleted after the backup's time: %s", async (_, offset, frees, kept) => {
-  const [dir, later, backups] = [path(), path(), path()];
+  const dir = path();
+  const later = path();
+  const backups = path();
   {
     await using db = await openDatabase(dir);
     for (const value of [1, 2, 3]) await (await db.topic("t")).append({ key: "k".repeat(999), value });
@@ -103,10 +110,8 @@ test.each([
     }
     return Date.now();
   };
-  const [clock, source] = [
-    Object.assign(new SystemClock(), { wallMs }),
-    new LiveNode(systemDisk({ readOnly: true }), [dir]),
-  ];
+  const clock = Object.assign(new SystemClock(), { wallMs });
+  const source = new LiveNode(systemDisk({ readOnly: true }), [dir]);
   await withBackups(backups, "write", SILENT, (tools) =>
     takeBackup({ ...tools, clock }, source, { isFull: false, keep: 1 }),
   );

@@ -49,7 +49,8 @@ function flip(file: string, at: number): void {
 }
 
 test("only what is new is copied, old backups go, and all is private", async () => {
-  const [backups, dir] = [path(), path()];
+  const backups = path();
+  const dir = path();
   await using node = await startNode(path(), { t: { config: { "max.message.bytes": 9_000_000 } } });
   const large = "x".repeat(5_000_000);
   await node.append("t", [large]);
@@ -73,7 +74,8 @@ test("only what is new is copied, old backups go, and all is private", async () 
 });
 
 test("damage in a backup is found, stops a restore, and is mended by --full", async () => {
-  const [backups, dir] = [path(), path()];
+  const backups = path();
+  const dir = path();
   await using node = await startNode(path(), { t: 1 });
   await node.append("t", ["precious"]);
   await command("backup", node.dir, backups);
@@ -95,7 +97,9 @@ test("damage in a backup is found, stops a restore, and is mended by --full", as
 });
 
 test("a source that is damaged, or has records only in its journal, gives no backup", async () => {
-  const [flipped, cut, unpowered] = [path(), path(), path()];
+  const flipped = path();
+  const cut = path();
+  const unpowered = path();
   {
     await using node = await startNode(flipped, { t: 1, u: 1, v: 1, w: 1 });
     const isInJournal = () =>
@@ -200,7 +204,8 @@ test("a full disk or a kill at any write costs no backup, and the same command t
     expect(count).toBeGreaterThan(2);
     const plan = await planRestore(tools, { backup: null, timeMs: null, offsets: new Map(), isStandalone: false });
     for (count = 0; ; count++) {
-      const [dir, killed] = [path(), path()];
+      const dir = path();
+      const killed = path();
       const disk = fullDisk(count, () => cpSync(dir, killed, { recursive: true }));
       if ((await refusal(restore(tools, plan, [{ dir, disk }]))) === "no refusal") break;
       for (const left of [dir, killed]) expect(await refusal(startNode(left))).toContain("only partly restored");
@@ -212,7 +217,10 @@ test("a full disk or a kill at any write costs no backup, and the same command t
 });
 
 test("several directories come back as several, and wrong places are refused", async () => {
-  const [backups, config, dirs, copies] = [path(), path(), [path(), path()], [path(), path()]];
+  const backups = path();
+  const config = path();
+  const dirs = [path(), path()];
+  const copies = [path(), path()];
   await using node = await startNode(dirs, { t: 1, u: 1 });
   for (const topic of ["t", "u"]) await node.append(topic, [topic]);
   expect(await refusal(command("backup", dirs[0]!, backups))).toContain("name all of log.dirs");
@@ -234,7 +242,8 @@ test("several directories come back as several, and wrong places are refused", a
 test.each(["killed", "trimmed", "transactions", "upgraded"] as const)(
   "Apache Kafka's directory %s keeps its bytes",
   async (name) => {
-    const [golden, backups] = [unpackGolden(name), path()];
+    const golden = unpackGolden(name);
+    const backups = path();
     try {
       await command("backup", golden.dir, backups);
       await using copy = await restored(backups, path());

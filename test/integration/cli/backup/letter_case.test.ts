@@ -27,7 +27,8 @@ async function written(dirs: string[], names = BOTH): Promise<string[]> {
 
 /** Reads the data directories as a file system that ignores case would. */
 async function backUp(dirs: readonly string[]): Promise<string> {
-  const [backups, node] = [path(), new LiveNode(ignoringCase(systemDisk({ readOnly: true })), dirs)];
+  const backups = path();
+  const node = new LiveNode(ignoringCase(systemDisk({ readOnly: true })), dirs);
   await withBackups(backups, "write", SILENT, (tools) => takeBackup(tools, node, { isFull: false, keep: Infinity }));
   return backups;
 }
@@ -44,7 +45,8 @@ test("topics in two directories are both backed up, and restored only where they
   const backups = await backUp(dirs);
   await using together = await restored(backups, path());
   expect(BOTH.map(together.values)).toEqual(VALUES);
-  const [one, two] = [path(), [path(), path()]];
+  const one = path();
+  const two = [path(), path()];
   await expect(restoreIgnoringCase(backups, [one])).rejects.toThrow("Orders-0 and orders-0 would share a directory");
   expect(readdirSync(one).sort()).toEqual([".lock", "millrace.restoring"]);
   await restoreIgnoringCase(backups, two);
@@ -60,7 +62,8 @@ test("a backup refuses a directory that a copy has merged", async () => {
 });
 
 test("a restore does not put a topic into the directory of the metadata log", async () => {
-  const [backups, [dir]] = [path(), await written([path()], ["__Cluster_Metadata"])];
+  const backups = path();
+  const [dir] = await written([path()], ["__Cluster_Metadata"]);
   const node = new LiveNode(systemDisk({ readOnly: true }), [dir!]);
   await withBackups(backups, "write", SILENT, (tools) => takeBackup(tools, node, { isFull: false, keep: Infinity }));
   await expect(restoreIgnoringCase(backups, [path()])).rejects.toThrow("the file system ignores case");

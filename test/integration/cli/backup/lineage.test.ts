@@ -14,7 +14,9 @@ const idsIn = async (backups: string) =>
 
 /** A stopped node with two records, a copy of it from before the second, and two backups. */
 async function backedUp() {
-  const [dir, old, backups] = [path(), path(), path()];
+  const dir = path();
+  const old = path();
+  const backups = path();
   for (const value of ["one", "two"]) {
     {
       await using node = await startNode(dir, value === "one" ? { t: 1 } : {});

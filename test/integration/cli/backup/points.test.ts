@@ -77,7 +77,8 @@ test("an offset within a compressed batch: groups go back with it, and no produc
 });
 
 test("a time before topics and records were deleted, and before a compaction", async () => {
-  const [backups, dir] = [path(), path()];
+  const backups = path();
+  const dir = path();
   const table = { config: { "cleanup.policy": "compact" } };
   await using node = await startNode(path(), { gone: 1, trimmed: 1, table }, { "log.cleaner.backoff.ms": 10 });
   for (const topic of ["gone", "trimmed", "table"]) await node.append(topic, ["first"], "k");

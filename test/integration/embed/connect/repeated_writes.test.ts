@@ -28,7 +28,8 @@ async function loseResponse(earlier: NewRecord<string>[], last: NewRecord<string
   const writer = handleOf(await RemoteBackend.connect(systemMachine(undefined), { servers, dialer }, settings));
   const relay = await connect(`kafka://${servers}`);
   try {
-    const [written, relayed] = [await writer.topic<string>("outbox"), await relay.topic<string>("outbox")];
+    const written = await writer.topic<string>("outbox");
+    const relayed = await relay.topic<string>("outbox");
     // This gives the writer its producer id and its connection.
     await (await writer.topic("other")).append({ value: 0 });
     for (const record of earlier) await written.append(record);
@@ -58,7 +59,8 @@ test("a write that has been read and deleted is recognized after a restart", asy
 }, 60_000);
 
 test("a write whose producer has expired by its old timestamps is not stored again", async () => {
-  const [old, unknown] = [{ value: "old", timestamp: 1_000 }, expect.any(UnknownOutcomeError)];
+  const old = { value: "old", timestamp: 1_000 };
+  const unknown = expect.any(UnknownOutcomeError);
   expect(await loseResponse([], old, false)).toEqual([unknown, ["old"]]);
   expect(await loseResponse([{ value: "warm" }], old, false)).toEqual([unknown, ["warm", "old"]]);
 }, 60_000);

@@ -77,7 +77,8 @@ const sent = (producerId: number, value: string | Uint8Array = "1", options = {}
 describe("ACLs", () => {
   const TYPES = { topic: 2, group: 3, id: 5 };
   const OPERATIONS = { ALL: 2, READ: 3, WRITE: 4, ALTER: 7 };
-  const [DENY, ALLOW] = [2, 3];
+  const DENY = 2;
+  const ALLOW = 3;
   const TOPIC_DENIED = "TOPIC_AUTHORIZATION_FAILED";
 
   /** Alice may do everything but this. The listener without a login is that of a super user. */

@@ -75,7 +75,8 @@ test("a silent server holds up neither the next one nor the timeout", async () =
 test("a lost response, a refusal and a new leader double no write", async () => {
   await using place = await nodes(3);
   await using db = await connect(place.target);
-  const [topic, other] = [await db.topic("events"), await db.topic("other")];
+  const topic = await db.topic("events");
+  const other = await db.topic("other");
   place.kit.loseNextAnswer();
   await topic.append({ value: 1 });
   place.kit.failNextProduce("NOT_ENOUGH_REPLICAS");
@@ -134,7 +135,8 @@ test("a transaction on one leader has its coordinator there", async () => {
   await place.kit.createTopics({ one: 1, other: 1 });
   const commit = async () => {
     await using db = await connect(place.target);
-    const [one, other] = [await db.topic("one"), await db.topic("other")];
+    const one = await db.topic("one");
+    const other = await db.topic("other");
     await db.atomic().append(one, { value: 1 }).append(other, { value: 1 }).commit();
   };
   // The first creates the coordinators' topic, and each of the others misses the leader once in 130 times.

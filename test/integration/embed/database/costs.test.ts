@@ -18,8 +18,10 @@ async function bytesRead(disk: SimulatedDisk, work: () => Promise<unknown>): Pro
 test("an atomic write takes one fsync, also after an idle time, and concurrent ones share it", async () => {
   const disk = simulatedDisk();
   await withDatabase(disk, async (db, clock) => {
-    const [left, right] = [await db.topic("left"), await db.topic("right")];
-    const [first, position] = [await left.append({ value: 0 }), await left.position("p")];
+    const left = await db.topic("left");
+    const right = await db.topic("right");
+    const first = await left.append({ value: 0 });
+    const position = await left.position("p");
     const write = () =>
       db.atomic().append(left, { value: 1 }).append(right, { value: 1 }).save(position, first).commit();
     await write();

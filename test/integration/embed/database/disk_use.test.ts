@@ -30,10 +30,13 @@ test.each([
 });
 
 test("cleanUp frees a drained outbox, whose position, check and backup still work", async () => {
-  const [dir, backups, restored] = [newFolder(), newFolder(), join(newFolder(), "restored")];
+  const dir = newFolder();
+  const backups = newFolder();
+  const restored = join(newFolder(), "restored");
   {
     await using db = await openDatabase(dir);
-    const [outbox, orders] = [await db.topic("t"), await db.topic("orders")];
+    const outbox = await db.topic("t");
+    const orders = await db.topic("orders");
     const place = async (value: string) =>
       (await db.atomic().append(outbox, { value }).append(orders, { value: 1 }).commit())[0]!;
     const position = await outbox.position("relay");
@@ -57,7 +60,8 @@ test("cleanUp frees a drained outbox, whose position, check and backup still wor
 test("the key index shrinks with a background compaction that no lookup notices", async () => {
   const dir = newFolder();
   await using db = await open(dir, { properties: { "log.cleaner.backoff.ms": 50 } });
-  const [topic, key] = [await db.topic("t"), "k".repeat(5_000)];
+  const topic = await db.topic("t");
+  const key = "k".repeat(5_000);
   await topic.append(range(0, 2_000).map((value) => ({ key, value })));
   await topic.get(key);
   await db.topic("t", { config: COMPACTED });
@@ -69,7 +73,8 @@ test("commit markers leave a compacted topic with their records", async () => {
   const dir = newFolder();
   {
     await using db = await openDatabase(dir);
-    const [topic, other] = [await db.topic("t", { config: COMPACTED }), await db.topic("other")];
+    const topic = await db.topic("t", { config: COMPACTED });
+    const other = await db.topic("other");
     const write = (value: number) =>
       db
         .atomic()

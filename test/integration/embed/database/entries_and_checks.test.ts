@@ -14,14 +14,18 @@ test.each([
 ])("entries agree with a map while ranges of keys come and go: %d partitions, %s", async (partitions, codec) => {
   await using db = await open();
   const topic = await db.topic<number | null>("t", { partitions, config: { "compression.type": codec } });
-  const [chance, model] = [new Chance(partitions), new Map<string, number | null>()];
+  const chance = new Chance(partitions);
+  const model = new Map<string, number | null>();
   for (const step of range(0, 150)) {
-    const [from, value] = [chance.below(600), chance.is(0.5) ? null : step];
+    const from = chance.below(600);
+    const value = chance.is(0.5) ? null : step;
     const records = range(from, from + (value === null ? 200 : 3)).map((n) => ({ key: keyOf(n), value }));
     await topic.append(records);
     for (const { key } of records) model.set(key, value);
-    const [after, before] = [keyOf(chance.one([0, chance.below(600)])), keyOf(chance.one([999, chance.below(800)]))];
-    const [reverse, limit] = [chance.is(0.5), chance.one([1, 999])];
+    const after = keyOf(chance.one([0, chance.below(600)]));
+    const before = keyOf(chance.one([999, chance.below(800)]));
+    const reverse = chance.is(0.5);
+    const limit = chance.one([1, 999]);
     const live = [...model].filter(([key, each]) => each !== null && key > after && key < before).sort();
     const found = await Array.fromAsync(topic.entries({ after, before, reverse, limit }));
     expect(found.map((each): unknown => [each.key, each.value])).toEqual(
@@ -57,7 +61,8 @@ test.each([false, true])("listings step over deleted keys once, reverse %p", asy
 
 test.each(["commit", "os"] as const)("a check guards a key that the write leaves alone, flush %s", async (flush) => {
   await using db = await open(newFolder(), { flush });
-  const [users, posts] = [await db.topic("users", { partitions: 2 }), await db.topic("posts", { partitions: 2 })];
+  const users = await db.topic("users", { partitions: 2 });
+  const posts = await db.topic("posts", { partitions: 2 });
   const { offset } = await users.append({ key: "ada", value: 1 });
   const checked = (ifLastOffset: number | null) => db.atomic().check(users, "ada", { ifLastOffset });
   const post = (last: number | null, value: string) =>

@@ -28,7 +28,8 @@ test("return() ends every kind of waiting follower", async () => {
 
 test.each(["commit", "os"] as const)("the follower of a key sleeps through other keys: flush %s", async (flush) => {
   await using db = await open(newFolder(), { flush });
-  const [topic, other] = [await db.topic("t"), await db.topic("other")];
+  const topic = await db.topic("t");
+  const other = await db.topic("other");
   using watch = spyOn(KeyIndex.prototype, "watch");
   const values = valuesOf(topic.follow({ key: "mine", limit: 3 }));
   await until("the follower waits", () => watch.mock.calls.length > 0);

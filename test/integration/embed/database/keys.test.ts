@@ -24,8 +24,10 @@ test.each([1, 3])(
       const all = [...latest.keys()].filter((key) => latest.get(key) !== null).sort(compare);
       expect(await Array.fromAsync(topic.keys())).toEqual(all);
       for (const reverse of range(0, 20).map((n) => n % 2 === 0)) {
-        const [prefix, limit] = [anyKey(3), chance.one([0, 5, 1_000])];
-        const [after, before] = [prefix + anyKey(3), chance.one([prefix, "😀"]) + anyKey(4)];
+        const prefix = anyKey(3);
+        const limit = chance.one([0, 5, 1_000]);
+        const after = prefix + anyKey(3);
+        const before = chance.one([prefix, "😀"]) + anyKey(4);
         const ordered = (reverse ? all.toReversed() : all).filter((key) => key.startsWith(prefix));
         expect(await Array.fromAsync(topic.keys({ prefix, reverse, limit }))).toEqual(ordered.slice(0, limit));
         const between = ordered.filter((key) => compare(after, key) < 0 && compare(key, before) < 0);

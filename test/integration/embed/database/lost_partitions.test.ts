@@ -73,7 +73,8 @@ test("a removal just before the close is refused", async () => {
 });
 
 test("a removal that was noticed while open is refused after a kill", async () => {
-  const [dir, logger] = [newFolder(), new RecordingLogger()];
+  const dir = newFolder();
+  const logger = new RecordingLogger();
   await using db = await open(dir, { logger, flush: "commit" });
   await fill(db);
   remove(dir);
@@ -110,7 +111,8 @@ test("lost positions are refused, until the loss is accepted", async () => {
 });
 
 test("a broker reports it, openLog refuses, and accepting the loss continues after the lost offsets", async () => {
-  const [dir, logger] = [await filled(), new RecordingLogger()];
+  const dir = await filled();
+  const logger = new RecordingLogger();
   remove(dir);
   await (await startBroker({ dir, port: 0, logger })).close();
   expect<unknown[]>(logger.lines.filter((line) => line.startsWith("error"))).toContainEqual(LOST);

@@ -91,7 +91,8 @@ test("a position survives changes of leader, and not an unclean election", async
   await using db = await connect(place.target);
   const config = { "unclean.leader.election.enable": true, "min.insync.replicas": 1 };
   const topic = await db.topic("t", { config });
-  const [first, position] = [kit.leaderOf("t"), await topic.position("p")];
+  const first = kit.leaderOf("t");
+  const position = await topic.position("p");
   await topic.append(recordsOf(0, 2));
   await position.save(await lastOf(topic));
   const second = await kit.moveLeader("t");

@@ -36,14 +36,16 @@ test("the offset of a deleted record satisfies no condition", async () => {
 test("a follower ends without an error if the database closes before its first record", async () => {
   const db = await open();
   const topic = await db.topic("t");
-  const [started, unstarted] = [valuesOf(topic.follow()), topic.follow()];
+  const started = valuesOf(topic.follow());
+  const unstarted = topic.follow();
   await db.close();
   expect([await started, await valuesOf(unstarted)]).toEqual([[], []]);
   expect(await codeOf(valuesOf(topic.follow()))).toBe("USAGE");
 });
 
 test("appends fail after the directory of one partition was removed", async () => {
-  const [dir, warnings] = [newFolder(), [] as string[]];
+  const dir = newFolder();
+  const warnings = [] as string[];
   const logger = { debug() {}, info() {}, error() {}, warn: (text: string) => void warnings.push(text) };
   const db = await open(dir, { logger });
   const topic = await db.topic("t");
@@ -61,7 +63,8 @@ test("a reopened database shows all of a write that a Kafka client's open transa
   const kafka = new Kafka({ brokers, logLevel: logLevel.NOTHING, retry: { initialRetryTime: 10 } });
   const producer = kafka.producer({ transactionalId: "other", idempotent: true, maxInFlightRequests: 1 });
   const before = await open(dir);
-  const [held, free] = [await before.topic("held"), await before.topic("free")];
+  const held = await before.topic("held");
+  const free = await before.topic("free");
   await producer.connect();
   try {
     const transaction = await producer.transaction();
@@ -71,7 +74,8 @@ test("a reopened database shows all of a write that a Kafka client's open transa
 
     await using after = await open(dir);
     const topic = await after.topic("held");
-    const [latest, all] = [topic.get("k"), valuesOf(topic.read())];
+    const latest = topic.get("k");
+    const all = valuesOf(topic.read());
     const stop = new AbortController();
     const aborted = valuesOf(topic.read({ signal: stop.signal })).catch((error: unknown) => error);
     const followed = valuesOf(topic.follow({ signal: stop.signal }));
@@ -107,7 +111,8 @@ test("no reader sees half of an atomic write", async () => {
 
 test("the timestamp of a transaction marker does not bound a read", async () => {
   await using db = await open();
-  const [topic, other] = [await db.topic("t"), await db.topic("other")];
+  const topic = await db.topic("t");
+  const other = await db.topic("other");
   await db.atomic().append(topic, { value: "a", timestamp: 1_000 }).append(other, { value: 0 }).commit();
   await topic.append({ value: "b", timestamp: 2_000 });
   await topic.append({ value: "c", timestamp: 3_000 });

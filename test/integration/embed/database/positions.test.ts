@@ -6,9 +6,11 @@ afterAll(removeFolders);
 describe.each(["commit", "os"] as const)("flush %s", (flush) => {
   async function projection() {
     const db = await open(newFolder(), { flush });
-    const [events, sums] = [await db.topic("events"), await db.topic("sums")];
+    const events = await db.topic("events");
+    const sums = await db.topic("sums");
     const records = await events.append(range(0, 4).map((value) => ({ value })));
-    const [one, other] = [await events.position("p"), await events.position("p")];
+    const one = await events.position("p");
+    const other = await events.position("p");
     const save = (position: typeof one, at: number) =>
       db.atomic().append(sums, { value: at }).save(position, records[at]!).commit();
     return { db, events, sums, records, one, other, save, [Symbol.asyncDispose]: () => db.close() };
@@ -83,7 +85,8 @@ test("two reads in turn from one position object do not both save a record", asy
   const position = await events.position("p");
   const read = () => Array.fromAsync(events.read({ from: position, limit: 2 }));
   const save = (records: Awaited<ReturnType<typeof read>>) => codeOf(db.atomic().save(position, records).commit());
-  const [first, again] = [await read(), await read()];
+  const first = await read();
+  const again = await read();
   expect([await save(first), await save(again)]).toEqual(["nothing", "CONFLICT"]);
   const next = await read();
   expect([await save(next), await save(next)]).toEqual(["nothing", "nothing"]);
@@ -91,7 +94,8 @@ test("two reads in turn from one position object do not both save a record", asy
 
 test.each(["commit", "os"] as const)("a position resumes after its marker is deleted, flush %s", async (flush) => {
   await using db = await open(newFolder(), { flush });
-  const [jobs, other] = [await db.topic("jobs"), await db.topic("other")];
+  const jobs = await db.topic("jobs");
+  const other = await db.topic("other");
   const add = async (value: number) =>
     (await db.atomic().append(jobs, { value }).append(other, { value }).commit())[0]!;
   const unread = async () => valuesOf(jobs.read({ from: await jobs.position("p") }));

@@ -48,8 +48,10 @@ test("a reader keeps up with new topics, merges, compaction, deletion and a new 
   await using reader = await readOnly(dir);
   expect(await codeOf(reader.topic("users"))).toBe("UNKNOWN_TOPIC_OR_PARTITION");
   for (const round of range(0, 6)) {
-    const [users, queue] = [await db.topic("users", { config: COMPACTED }), await db.topic("queue")];
-    const [readUsers, readQueue] = [await reader.topic("users"), await reader.topic("queue")];
+    const users = await db.topic("users", { config: COMPACTED });
+    const queue = await db.topic("queue");
+    const readUsers = await reader.topic("users");
+    const readQueue = await reader.topic("queue");
     const records = range(0, 17_000).map((n) => ({ key: `k${n % 5_000}`, value: round }));
     const written = await db.atomic().append(users, records).append(queue, records.slice(0, 50)).commit();
     await users.get("k0");
@@ -98,7 +100,8 @@ test("a reader changes no file, and refuses whatever would", async () => {
 });
 
 test("a reader refuses a directory that a copy has replaced", async () => {
-  const [dir, copy] = [newFolder(), newFolder()];
+  const dir = newFolder();
+  const copy = newFolder();
   for (const value of ["kept", "discarded"]) {
     if (value === "discarded") cpSync(dir, copy, { recursive: true });
     await using db = await open(dir);
@@ -115,7 +118,8 @@ test("a reader refuses a directory that a copy has replaced", async () => {
 });
 
 test.each(["short", "a longer history"])("a reader refuses files that were overwritten: %s", async (other) => {
-  const [dir, copy] = [newFolder(), newFolder()];
+  const dir = newFolder();
+  const copy = newFolder();
   const write = async (to: string, value: string): Promise<void> => {
     await using db = await open(to);
     await (await db.topic("t")).append({ key: value, value });
@@ -133,7 +137,8 @@ test.each(["short", "a longer history"])("a reader refuses files that were overw
 });
 
 test("a reader notices the deletion of a topic that never had records", async () => {
-  const [dir, removedDir] = [newFolder(), newFolder()];
+  const dir = newFolder();
+  const removedDir = newFolder();
   await using db = await open(dir);
   await Promise.all([db.topic("deleted"), db.topic("kept")]);
   {
@@ -142,7 +147,8 @@ test("a reader notices the deletion of a topic that never had records", async ()
   }
   await using reader = await readOnly(dir);
   await using ofRemoved = await readOnly(removedDir);
-  const [deleted, kept] = [await reader.topic("deleted"), await reader.topic("kept")];
+  const deleted = await reader.topic("deleted");
+  const kept = await reader.topic("kept");
   const followers = [deleted.follow(), deleted.follow({ key: "k" }), (await ofRemoved.topic("t")).follow()];
   const ends = Promise.all(followers.map((follower) => codeOf(follower.next())));
   await db.deleteTopic("deleted");
@@ -157,7 +163,8 @@ test("an idle reader lets go of the files that the owner has deleted", async () 
   const dir = newFolder();
   const keyOf = (n: number) => String(n).padEnd(1_000);
   await using db = await open(dir);
-  const [queue, users] = [await db.topic("queue"), await db.topic("users", { config: COMPACTED })];
+  const queue = await db.topic("queue");
+  const users = await db.topic("users", { config: COMPACTED });
   for (const topic of [queue, users, await db.topic("dropped")]) {
     await topic.append(range(0, topic === queue ? 4_000 : 10).map((value) => ({ key: keyOf(value % 2), value })));
   }
@@ -175,7 +182,8 @@ test("an idle reader lets go of the files that the owner has deleted", async () 
 });
 
 test("a read by key goes on after the reader has closed a deleted index", async () => {
-  const [dir, key] = [newFolder(), "k".repeat(1_000)];
+  const dir = newFolder();
+  const key = "k".repeat(1_000);
   await using db = await open(dir);
   const topic = await db.topic("t");
   await topic.append(range(0, 2_500).map((value) => ({ key, value })));
@@ -192,7 +200,8 @@ test("a read by key goes on after the reader has closed a deleted index", async 
 test("a reader sees an append that was acknowledged behind the owner's own transaction", async () => {
   const dir = newFolder();
   await using db = await open(dir);
-  const [topic, other] = [await db.topic("t"), await db.topic("other")];
+  const topic = await db.topic("t");
+  const other = await db.topic("other");
   await using reader = await readOnly(dir);
   const read = await reader.topic("t");
   for (const value of range(0, 5)) {
@@ -238,7 +247,8 @@ test("a refresh ends if the owner trims the segment after its size was read", as
   await using reader = await readOnly(dir);
   const topic = await reader.topic("t");
   const { file } = partitionOf(topic).log.readableSegments[0]!;
-  const [size, read] = [file.size(), file.read.bind(file)];
+  const size = file.size();
+  const read = file.read.bind(file);
   let reads = 0;
   file.size = () => size + 4_096;
   file.read = (...given) => (expect(++reads).toBeLessThan(9), read(...given));
@@ -247,7 +257,8 @@ test("a refresh ends if the owner trims the segment after its size was read", as
 });
 
 test("a reader ignores the segments that an interrupted swap has yet to remove", async () => {
-  const [dir, before] = [newFolder(), newFolder()];
+  const dir = newFolder();
+  const before = newFolder();
   const segment = (root: string, base: number) => join(root, `t-0/${String(base).padStart(20, "0")}.log`);
   {
     await using db = await open(dir);

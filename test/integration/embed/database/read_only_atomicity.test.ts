@@ -29,7 +29,9 @@ function withoutLastBatches(bytes: Buffer, count: number): Buffer {
 async function twoWrites(flush: "commit" | "os") {
   const dir = newFolder();
   const db = await open(dir, { flush });
-  const [a, b, c] = [await db.topic("a"), await db.topic("b"), await db.topic("c", { partitions: 2 })];
+  const a = await db.topic("a");
+  const b = await db.topic("b");
+  const c = await db.topic("c", { partitions: 2 });
   const write = (value: number): Promise<unknown> => {
     const record = { key: "k", value };
     const both = db.atomic().append(a, record).append(b, record);
@@ -57,7 +59,8 @@ test.each(["commit", "os"] as const)(
     const { copy, store } = writes;
     await using reader = await openDatabase(copy, { readOnly: true });
     await using log = await openLog({ dir: copy, topic: "b", readOnly: true });
-    const [a, b] = [await reader.topic("a"), await reader.topic("b")];
+    const a = await reader.topic("a");
+    const b = await reader.topic("b");
     const seen = async (): Promise<unknown[]> => [(await a.get("k"))?.value, (await b.get("k"))?.value];
     if (flush === "os") {
       store(/^__transaction_state.*\.log$/, 2);

@@ -71,11 +71,9 @@ test("a read that is cut short throws, and a follower just ends", async () => {
   const topic = await db.topic<number>("t");
   await topic.append(range(0, 10).map(timed));
   const stop = new AbortController();
-  const [aborted, closed, follower] = [
-    topic.read({ signal: stop.signal }),
-    topic.read(),
-    topic.follow({ from: "end" }),
-  ];
+  const aborted = topic.read({ signal: stop.signal });
+  const closed = topic.read();
+  const follower = topic.follow({ from: "end" });
   await Promise.all([aborted.next(), closed.next()]);
   const parked = follower.next();
   stop.abort(new Error("enough"));

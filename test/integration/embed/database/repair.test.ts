@@ -58,7 +58,8 @@ test.each([
 test("recovery refuses an open database, and replays the journal of a killed one", async () => {
   const dir = newFolder();
   await using db = await openDatabase(dir);
-  const [one, other] = [await db.topic("t"), await db.topic("other")];
+  const one = await db.topic("t");
+  const other = await db.topic("other");
   await expect(recoverDatabase(dir)).rejects.toThrow("close the database first");
   await db.atomic().append(one, { value: 1 }).append(other, { value: 2 }).commit();
   expect(await codeOf(recoverDatabase(dir, { acceptLoss: true }))).toBe("LOCKED");
@@ -67,7 +68,9 @@ test("recovery refuses an open database, and replays the journal of a killed one
 });
 
 test("a restore takes the newest backup, a given one, or a time, and overwrites nothing", async () => {
-  const [dir, backups, absent] = [await filled(), newFolder(), join(newFolder(), "absent")];
+  const dir = await filled();
+  const backups = newFolder();
+  const absent = join(newFolder(), "absent");
   await using db = await open(dir);
   await db.backup(backups);
   const toTime = new Date();
@@ -188,7 +191,8 @@ test.each(WRONG_OFFSETS)("an older release's backup with an offset %s is refused
 });
 
 test("a backup that loses every race with the owner does not advise to accept a loss", async () => {
-  const [dir, backups] = [await filled(), newFolder()];
+  const dir = await filled();
+  const backups = newFolder();
   await using db = await open(dir);
   // A link without a target is listed and cannot be opened, like a segment that retention has just deleted.
   const link = join(dir, "t-0/00000000000000000009.log");
@@ -221,7 +225,8 @@ test.each(WRONG_OFFSETS)(
 );
 
 test("a backup names the older ones that have lost data, and takeOver lets them go", async () => {
-  const [dir, backups] = [await filled(), newFolder()];
+  const dir = await filled();
+  const backups = newFolder();
   const backUp = async (options: object) => {
     await using db = await open(dir);
     return (await db.backup(backups, options)).warnings;

@@ -13,7 +13,8 @@ const WEEKS_AGO = Date.now() - 30 * 86_400_000;
 
 test("topics are created, listed and deleted, and a new one inherits nothing", async () => {
   await using db = await open();
-  const [orders] = [await db.topic("orders"), await db.topic("audit")];
+  const orders = await db.topic("orders");
+  await db.topic("audit");
   await db
     .atomic()
     .save(await orders.position("p"), await orders.append({ key: "a", value: 1 }))
@@ -74,7 +75,8 @@ test.each([
 
 test("keys are routed as by Kafka's Java client, also in a record that is appended again", async () => {
   await using db = await open();
-  const [from, to] = [await db.topic("from", { partitions: 2 }), await db.topic("to", { partitions: 7 })];
+  const from = await db.topic("from", { partitions: 2 });
+  const to = await db.topic("to", { partitions: 7 });
   await from.append(range(0, 50).map((n) => ({ key: `k${n}`, value: n })));
   const records = await Array.fromAsync(from.read());
   const expected = records.map(({ key }) => partitionOfKey(Buffer.from(key!), 7));
@@ -90,7 +92,8 @@ test("records are kept until a retention is configured, also by a later openLog"
   }
   {
     await using db = await open(dir);
-    const [ofLog, own] = [await db.topic("of-log"), await db.topic("own")];
+    const ofLog = await db.topic("of-log");
+    const own = await db.topic("own");
     await own.append(old);
     await Promise.all([ofLog.cleanUp(), own.cleanUp()]);
     expect([ofLog.startOffset(), own.startOffset()]).toEqual([0, 0]);
@@ -116,7 +119,9 @@ test("cleanUp compacts up to the last record, whatever the dirty ratio", async (
 });
 
 test("a backup of an open database restores its records and positions", async () => {
-  const [dir, folder, restored] = [newFolder(), newFolder(), newFolder()];
+  const dir = newFolder();
+  const folder = newFolder();
+  const restored = newFolder();
   await using db = await open(dir);
   const topic = await db.topic<number>("t");
   const addresses = await topic.append(range(0, 3_000).map((n) => ({ key: "k", value: n })));
@@ -137,8 +142,10 @@ test("a backup of an open database restores its records and positions", async ()
 
 test("close waits for pending writes, and leaves other handles open", async () => {
   const dir = newFolder();
-  const [one, other] = [await openDatabase(dir), await openDatabase(dir)];
-  const [a, b] = [await one.topic("t", { partitions: 2 }), await other.topic("t")];
+  const one = await openDatabase(dir);
+  const other = await openDatabase(dir);
+  const a = await one.topic("t", { partitions: 2 });
+  const b = await other.topic("t");
   const pending = [
     a.append({ key: "x", value: 1 }, { ifLastOffset: null }),
     a.append(range(0, 9).map((n) => ({ key: `${n}`, value: n }))),
@@ -164,7 +171,8 @@ test.each([
   await using admin = await adminAt([`127.0.0.1:${broker.port}`]);
   const remove = () =>
     deleter === "deleteTopic" ? db.deleteTopic("tenant") : admin.deleteTopics({ topics: ["tenant"] });
-  const [audit, other] = [await db.topic("audit"), await db.topic("other")];
+  const audit = await db.topic("audit");
+  const other = await db.topic("other");
   const write = (topic: typeof audit) => db.atomic().append(topic, { value: 1 }).append(audit, { value: 1 }).commit();
   const outcomes = new Set<unknown>();
   for (let round = 0; round < 8; round++) {

@@ -11,11 +11,13 @@ afterAll(removeFolders);
 
 test.each(["append", "atomic"])("concurrent increments by %s lose no update", async (how) => {
   await using db = await openDatabase(newFolder());
-  const [counters, audit] = [await db.topic<number>("counters"), await db.topic("audit")];
+  const counters = await db.topic<number>("counters");
+  const audit = await db.topic("audit");
   const increment = async (key: string): Promise<void> => {
     for (;;) {
       const last = await counters.get(key);
-      const [record, options] = [{ key, value: (last?.value ?? 0) + 1 }, { ifLastOffset: last?.offset ?? null }];
+      const record = { key, value: (last?.value ?? 0) + 1 };
+      const options = { ifLastOffset: last?.offset ?? null };
       try {
         if (how === "append") await counters.append(record, options);
         else await db.atomic().append(counters, record, options).append(audit, record).commit();
@@ -49,7 +51,8 @@ test("ifLastOffset sees tombstones and other writers in the process, durable or 
 
 test("ifEndOffset ignores transaction markers, and lets one of two racers win", async () => {
   await using db = await open();
-  const [topic, other] = [await db.topic("t"), await db.topic("other")];
+  const topic = await db.topic("t");
+  const other = await db.topic("other");
   const [last] = await db.atomic().append(topic, { value: 0 }, { ifEndOffset: 0 }).append(other, { value: 0 }).commit();
   expect(topic.endOffset()).toBe(2);
   const racers = [1, 2].map((value) => codeOf(topic.append({ value }, { ifEndOffset: last!.offset + 1 })));
@@ -59,8 +62,10 @@ test("ifEndOffset ignores transaction markers, and lets one of two racers win", 
 
 test("a failing atomic write changes nothing, and does not harm those that share its transaction", async () => {
   await using db = await open();
-  const [plain, compacted] = [await db.topic("plain"), await db.topic("compacted", { config: COMPACTED })];
-  const [input, position] = [await plain.append({ value: 0 }), await plain.position("p")];
+  const plain = await db.topic("plain");
+  const compacted = await db.topic("compacted", { config: COMPACTED });
+  const input = await plain.append({ value: 0 });
+  const position = await plain.position("p");
   const write = (n: number, key: string | null, options = {}) =>
     codeOf(db.atomic().append(plain, { value: n }).append(compacted, { key, value: n }, options).commit());
   const conflict = db.atomic().save(position, input).append(compacted, { key: "a", value: 9 }, { ifLastOffset: null });
@@ -113,8 +118,10 @@ test("whenever a transaction is interrupted, the next open has all of it or noth
   await using db = await openDatabase(dir, {
     properties: { "offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1 },
   });
-  const [input, output] = [await db.topic("in"), await db.topic("out", { partitions: 2 })];
-  const [record, position] = [await input.append({ value: 0 }), await input.position("p")];
+  const input = await db.topic("in");
+  const output = await db.topic("out", { partitions: 2 });
+  const record = await input.append({ value: 0 });
+  const position = await input.position("p");
   const records = range(0, 8).map((n) => ({ key: `k${n}`, value: n }));
   await output.append(records);
   const copies = new Map<string, string>();
@@ -136,7 +143,8 @@ test("whenever a transaction is interrupted, the next open has all of it or noth
   const outcomes = new Set<string>();
   for (const copy of copies.values()) {
     await using again = await open(copy);
-    const [{ offsets }, out] = [await (await again.topic("in")).position("p"), await again.topic("out")];
+    const { offsets } = await (await again.topic("in")).position("p");
+    const out = await again.topic("out");
     await out.append({ key: "k0", value: "after" });
     outcomes.add(`${offsets.join()} ${(await valuesOf(out.read())).length}`);
   }
@@ -153,7 +161,8 @@ test("transactions continue after the transactional id and the producer state ha
   const dir = newFolder();
   await using db = await open(dir, { properties });
   await using broker = await startBroker({ dir, port: 0 });
-  const [a, b] = [await db.topic("a"), await db.topic("b")];
+  const a = await db.topic("a");
+  const b = await db.topic("b");
   for (const value of [1, 2]) {
     await db.atomic().append(a, { value }).append(b, { value }).commit();
     const list = () => millrace(["transactions", "list", "--bootstrap-server", `127.0.0.1:${broker.port}`]);

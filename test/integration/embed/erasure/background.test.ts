@@ -18,7 +18,8 @@ import { newFolder, removeFolders } from "../folders.ts";
 
 afterAll(removeFolders);
 
-const [MINUTE, HOUR] = [60_000, 3_600_000];
+const MINUTE = 60_000;
+const HOUR = 3_600_000;
 const KEY = "erase-me@example.org";
 
 async function embedded() {
@@ -94,7 +95,8 @@ describe.each([
 });
 
 test("what has expired while a database was closed is gone when it opens, unless its clock may be wrong", async () => {
-  const [dir, clock] = [newFolder(), new LeapingClock()];
+  const dir = newFolder();
+  const clock = new LeapingClock();
   const run = async (work: (topic: Topic<unknown>) => Promise<unknown>) => {
     await using db = await openOn(dir, {}, { ...systemMachine(undefined), clock });
     const topic = await db.topic("t");

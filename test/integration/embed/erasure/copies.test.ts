@@ -14,7 +14,10 @@ import { until } from "../../../support/programs/until.ts";
 const path = newPaths();
 
 test("a restore keeps a pending erasure in force, and only the backups from before the purge have the bytes", async () => {
-  const [dir, backups, pending, purged] = [path(), path(), path(), path()];
+  const dir = path();
+  const backups = path();
+  const pending = path();
+  const purged = path();
   await using db = await openDatabase(dir);
   const topic = await db.topic<unknown>("t");
   await topic.append(recordsOf("secret=1", "b=1"));
@@ -43,7 +46,8 @@ test("a restore keeps a pending erasure in force, and only the backups from befo
 test("a purge names a folder that is set aside, and has nothing more to do because of it", async () => {
   const dir = path();
   await using db = await openDatabase(dir);
-  const [topic, other] = [await db.topic<unknown>("t"), await db.topic<unknown>("t-0")];
+  const topic = await db.topic<unknown>("t");
+  const other = await db.topic<unknown>("t-0");
   const stray = join(dir, `t-0.${"a".repeat(32)}-stray`);
   mkdirSync(stray);
   for (const each of [topic, other]) await each.append(recordsOf("a=1")).then(() => each.erase("a"));

@@ -30,7 +30,8 @@ afterAll(removeFolders);
 
 type AnyTopic = Topic<unknown> | ConnectionTopic<unknown>;
 
-const [MINUTE, HOUR] = [60_000, 3_600_000];
+const MINUTE = 60_000;
+const HOUR = 3_600_000;
 const BY_TIME = { config: { "retention.ms": 30 * MINUTE, "segment.ms": MINUTE } };
 
 const untilTicking = (clock: TestClock, what: string, holds: () => boolean | Promise<boolean>) =>
@@ -55,7 +56,8 @@ async function withAdmin(kit: TestBroker, work: (admin: Admin) => Promise<unknow
 describe("when the log start passes an expiry", () => {
   test("by retention.ms, it counts on from the last write, and goes with the stream's last record", async () => {
     await using db = await testDatabase();
-    const [{ clock }, topic] = [db, await db.topic("t", BY_TIME)];
+    const { clock } = db;
+    const topic = await db.topic("t", BY_TIME);
     for (const key of ["idle", "fixed", "kept", "gone"]) await topic.append({ key, value: "first" });
     await topic.expire("idle", { after: 25 * MINUTE });
     await topic.expire("fixed", { at: clock.now() + 40 * MINUTE });
@@ -101,7 +103,8 @@ describe("when the log start passes an expiry", () => {
   });
 
   test("by retention.bytes, it outlasts a restart and the key index", async () => {
-    const [dir, clock] = [newFolder(), new LeapingClock()];
+    const dir = newFolder();
+    const clock = new LeapingClock();
     const open = () => openOn(dir, {}, { ...systemMachine(undefined), clock });
     {
       await using db = await open();
@@ -280,7 +283,8 @@ test("ClusterAction alone lets a broker expire a stream's part, and no right on 
     port: portOf(broker, "LOGIN"),
     login: { mechanism: "PLAIN", user: "alice", password: "wonder land" },
   });
-  const [DENY, ALLOW] = [2, 3];
+  const DENY = 2;
+  const ALLOW = 3;
   const rule = {
     patternType: 3,
     principal: "User:alice",

@@ -39,7 +39,8 @@ async function expectOthers(topic: Topic<unknown>, count: number, erasable: read
 }
 
 test("a purge rewrites only the key's segments and the last, and the index goes on without a rebuild", async () => {
-  const [dir, erasable] = [newFolder(), [14_500, 14_501, 15_999]];
+  const dir = newFolder();
+  const erasable = [14_500, 14_501, 15_999];
   let db = await open(dir);
   let topic = await db.topic("t", { config: SMALL });
   await fill(topic, 50_000, erasable);
@@ -77,7 +78,8 @@ test("a missing segment is still damage after a purge", async () => {
 });
 
 test("a kill at any step of a purge leaves the key erased, and the next run finishes it", async () => {
-  const [dir, erasable] = [newFolder(), [5, 7_000, 13_999]];
+  const dir = newFolder();
+  const erasable = [5, 7_000, 13_999];
   await using db = await openDatabase(dir);
   const topic = await db.topic("t", { config: SMALL });
   await fill(topic, 14_000, erasable);
@@ -180,7 +182,8 @@ test("compaction keeps erasures, and an index that is built anew obeys them", as
 });
 
 test("cleanUp removes an index that is not in use and has the keys that compaction has removed", async () => {
-  const [dir, options] = [newFolder(), { config: { ...COMPACTED, "delete.retention.ms": 0 } }];
+  const dir = newFolder();
+  const options = { config: { ...COMPACTED, "delete.retention.ms": 0 } };
   let db = await open(dir);
   let topic = await db.topic("t", options);
   await fill(topic, 2_000, [5]);

@@ -22,7 +22,8 @@ test.each(SEEDS)("seed %d", async (seed) => {
   let db = await openDatabase(dir);
   let topic = await db.topic<string>("t", { config });
   let model: { key: string; offset: number; value: string }[] = [];
-  let [serial, purging] = [0, Promise.resolve<unknown>(null)];
+  let serial = 0;
+  let purging = Promise.resolve<unknown>(null);
   const erased: string[] = [];
   const drop = (isErased: (record: (typeof model)[number]) => boolean) => {
     erased.push(...model.filter(isErased).map(({ value }) => value.trimEnd()));

@@ -38,9 +38,12 @@ import { requestsTo, statusOf } from "../../../support/streams/requests.ts";
 
 const { INVALID_RECORD, NONE, TOPIC_AUTHORIZATION_FAILED: DENIED } = ErrorCode;
 const KEY = Buffer.from("k");
-const [TOPIC, TRANSACTIONAL_ID] = [2, 5];
-const [ALL, DELETE] = [2, 6];
-const [DENY, ALLOW] = [2, 3];
+const TOPIC = 2;
+const TRANSACTIONAL_ID = 5;
+const ALL = 2;
+const DELETE = 6;
+const DENY = 2;
+const ALLOW = 3;
 
 async function produce(client: Client, records: Uint8Array, transactionalId: string | null = null): Promise<number> {
   const request = {
@@ -187,7 +190,8 @@ test("schema validation accepts erasures and companions, but no ordinary record 
   const client = stack.adopt(await Client.connect({ host: "127.0.0.1", port, clientId: "test" }), (each) =>
     each.close(),
   );
-  const [companion, foreign] = [companionRecord(KEY, STATE, {}), erasureRecord({ id: "another", key: "k" })];
+  const companion = companionRecord(KEY, STATE, {});
+  const foreign = erasureRecord({ id: "another", key: "k" });
   const guises = [
     { ...companion, key: KEY },
     { ...companion, headers: [] },

@@ -133,7 +133,8 @@ test("a crowd of followers reads in turns, and those who stall keep only what th
   await put("chat/crowd", "x".repeat(1_000_000), TEXT_BODY);
   const read = Page.read.bind(Page);
   const pages: WeakRef<Page>[] = [];
-  let [count, countMax] = [0, 0];
+  let count = 0;
+  let countMax = 0;
   const spy = spyOn(Page, "read").mockImplementation(async (...given) => {
     countMax = Math.max(countMax, ++count);
     const page = await read(...given).finally(() => count--);

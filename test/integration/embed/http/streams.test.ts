@@ -205,7 +205,9 @@ test("the appends of a tick are one batch, and one to a stream that another hand
   await using place = newDirectory();
   await using db = await openDatabase(place.target);
   const handler = () => requestsTo("http://localhost/streams", streamHandler(db, { authorize: () => true }).fetch);
-  const [one, other, keys] = [handler(), handler(), ["a", "b", "c"]];
+  const one = handler();
+  const other = handler();
+  const keys = ["a", "b", "c"];
   for (const key of keys) await one.put(`t/${key}`).then(() => one.post(`t/${key}`, "1"));
   const postAll = (value: string) => Promise.all(keys.map((key) => statusOf(one.post(`t/${key}`, value))));
   const write = spyOn(sessionOf(db), "write");

@@ -42,7 +42,8 @@ test("a write that is still queued at its deadline is never sent", async () => {
   await using db = await connect(place.target);
   const serve = (limits: object) =>
     requestsTo("http://localhost/streams", streamHandler(db, { authorize: () => true, ...limits }).fetch);
-  const [patient, hasty] = [serve({}), serve({ requestTimeout: 500 })];
+  const patient = serve({});
+  const hasty = serve({ requestTimeout: 500 });
   await patient.put("chat/a");
   await patient.post("chat/a", "1");
   await hasty.post("chat/a", "2");

@@ -42,7 +42,8 @@ describe.each([
 test("handlers of two workers can close both, and then the database", async () => {
   const db = await testDatabase();
   const queue = await db.queue("q");
-  const [gate, ended] = [Promise.withResolvers<void>(), [] as unknown[]];
+  const gate = Promise.withResolvers<void>();
+  const ended = [] as unknown[];
   const handler = async (job: Job<unknown>): Promise<void> => {
     await gate.promise;
     for (const each of [...workers, db]) await each.close();
@@ -59,7 +60,8 @@ test("handlers of two workers can close both, and then the database", async () =
 
 test("a handler that closes another database waits until that is closed", async () => {
   await using db = await testDatabase();
-  const [queue, other] = [await db.queue("q"), await testDatabase()];
+  const queue = await db.queue("q");
+  const other = await testDatabase();
   await (await other.queue("q")).work(() => {});
   let code: unknown;
   await queue.work(async () => {

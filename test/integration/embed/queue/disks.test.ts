@@ -26,7 +26,8 @@ async function start(isConnected: boolean) {
   const device = { syncMs: 0 };
   const disk = new SimulatedDisk({ whileSyncing: () => (device.syncMs === 0 ? null : Bun.sleep(device.syncMs)) });
   disk.capacityBytes = CAPACITY;
-  const [clock, logger] = [new MovedClock(undefined), new RecordingLogger()];
+  const clock = new MovedClock(undefined);
+  const logger = new RecordingLogger();
   const machine = { ...systemMachine(logger), clock };
   const config = configOf({ dir: DATA_DIR, properties: SPACE_DEFAULTS }, {});
   const store = await openAlone({ ...machine, dir: DATA_DIR, config, disk });
@@ -38,7 +39,8 @@ async function start(isConnected: boolean) {
     const server = { servers: `${MEMORY_ADDRESS.host}:${MEMORY_ADDRESS.port}`, dialer };
     db = stack.use(handleOf(await RemoteBackend.connect(machine, server, DEFAULT_SETTINGS)));
   }
-  const [queue, results] = [await db.queue<number | string>("q"), await db.topic<unknown>("results")];
+  const queue = await db.queue<number | string>("q");
+  const results = await db.topic<unknown>("results");
   let capacity = CAPACITY;
   return {
     db,

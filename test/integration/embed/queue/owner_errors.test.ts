@@ -6,7 +6,8 @@ import { RecordingLogger } from "../../../support/store_harness.ts";
 
 test("the errors of a shared directory name its owner, and no address", async () => {
   await using place = newDirectory();
-  const [owner, logger] = [await startOwner(place.target), new RecordingLogger()];
+  const owner = await startOwner(place.target);
+  const logger = new RecordingLogger();
   await using db = await connect(place.target, { timeout: 1_000, logger });
   const queue = await db.queue("q");
   // Nobody can take over a directory that has been moved.

@@ -21,7 +21,8 @@ describe.each([1, 3])("%d brokers", (brokers) => {
     await using broker = await testBroker({ brokers, topics: { t: { partitions: 5, records }, u: 5, v: ["x"] } });
     await using producer = await producerAt(broker.brokers);
     await producer.send({ topic: "u", messages: records });
-    const [ours, theirs] = [await broker.records("t"), await broker.records("u")];
+    const ours = await broker.records("t");
+    const theirs = await broker.records("u");
     expect(ours).toHaveLength(4);
     expect(ours).toMatchObject(theirs.map((record) => ({ ...record, timestamp: expect.any(Number) as number })));
     expect(await broker.records("v", { encoding: "hex" })).toMatchObject([{ offset: 0, key: null, value: "78" }]);

@@ -20,7 +20,10 @@ import { mostInOneTick } from "../../../support/ticks.ts";
 import { visits } from "../../../support/visits.ts";
 
 /** Delays by which the clock recognizes the timers that a test fires. */
-const [SESSION_MS, RETENTION_MS, ABORT_MS, FORGET_MS] = [600_001, 600_002, 600_003, 600_004];
+const SESSION_MS = 600_001;
+const RETENTION_MS = 600_002;
+const ABORT_MS = 600_003;
+const FORGET_MS = 600_004;
 const SHARDS = 8;
 const COUNT = 2_000;
 const PROPERTIES = {

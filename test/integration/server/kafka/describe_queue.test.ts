@@ -16,7 +16,8 @@ import { REJECT, ShareMemberClient } from "../../../support/share/wire_shares.ts
 const JOBS = "millrace-queue.q";
 const STATE = "millrace-queue-state.q";
 const LATER = { delay: 3_600_000 };
-const [TOPIC, GROUP] = [2, 3];
+const TOPIC = 2;
+const GROUP = 3;
 const properties = {
   "offsets.topic.num.partitions": "1",
   "transaction.state.log.num.partitions": "1",

@@ -20,7 +20,8 @@ type Fetched = ValueOf<typeof fetchResponse>;
 
 const clock = new BusyClock();
 let broker: TestBroker;
-let [consumer, producer]: Client[] = [];
+let consumer: Client;
+let producer: Client;
 
 beforeAll(async () => {
   broker = await startTestBroker({ clock, properties: { "connections.max.idle.ms": "86400000" } });

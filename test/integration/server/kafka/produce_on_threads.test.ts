@@ -79,7 +79,8 @@ withThreads.each(["lz4", "snappy"] as const)("the scan decompresses small %s bat
 });
 
 withThreads.each(["lz4", "snappy"] as const)("unusual and damaged %s batches get the loop's verdicts", async (name) => {
-  const [codec, chance] = [Codec[name], new Chance(1)];
+  const codec = Codec[name];
+  const chance = new Chance(1);
   const flip = (batch: Uint8Array) => {
     batch[chance.one([...batch.keys()].slice(header.BATCH_HEADER_BYTES))]! ^= chance.one([1, 16, 128]);
     return batch;

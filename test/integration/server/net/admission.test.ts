@@ -52,7 +52,8 @@ const waiting = (running: TestBroker, count: number) => () => running.broker.wai
 
 test("beyond max.connections a client waits until another leaves, first come, first served", async () => {
   const running = await start({ "max.connections": "2" });
-  const [one, two] = [await call(running).client, await call(running).client];
+  const one = await call(running).client;
+  const two = await call(running).client;
   const third = call(running);
   await until(waiting(running, 1), "the third waits");
   const fourth = call(running);
@@ -151,7 +152,9 @@ test("a listener has limits of its own, and that of the brokers is not held up b
     "max.connections": "2",
     "listener.name.few.max.connections": "1",
   });
-  const [PLAINTEXT, CLIENTS, FEW] = [0, 1, 2];
+  const PLAINTEXT = 0;
+  const CLIENTS = 1;
+  const FEW = 2;
   const few = await call(running, FEW).client;
   const another = call(running, FEW);
   await until(waiting(running, 1), "its only place is taken");

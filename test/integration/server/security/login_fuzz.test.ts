@@ -60,7 +60,8 @@ function anyText(chance: Chance): string {
 function changed(chance: Chance, good: string | Buffer): Buffer {
   let bytes = Buffer.from(good);
   for (let left = chance.below(4); left > 0; left--) {
-    const [at, from] = [chance.below(bytes.length + 1), chance.below(bytes.length)];
+    const at = chance.below(bytes.length + 1);
+    const from = chance.below(bytes.length);
     const put = chance.one([
       Buffer.alloc(0),
       Buffer.from(chance.one(SIGNS)),
@@ -80,7 +81,8 @@ fuzz("PLAIN lets in by the right message alone", (chance) => {
 });
 
 fuzz("SCRAM lets in a user of any name, and nobody after a change on the way", (chance) => {
-  const [user, salted] = [anyText(chance).replaceAll("\0", "0"), Buffer.alloc(32, 7)];
+  const user = anyText(chance).replaceAll("\0", "0");
+  const salted = Buffer.alloc(32, 7);
   const credential = { ...keptKeysOf("sha256", salted), salt: salted, iterations: 4096 };
   const exchange = new ScramExchange("SCRAM-SHA-256", (name) => (name === user ? credential : null));
   const bare = `n=${escapedName(user)},r=nonce${chance.one(["", ",tokenauth=true"])}`;
@@ -160,7 +162,8 @@ fuzz("claims of any type name somebody for a time to come, or are refused", (cha
 });
 
 fuzz("a JAAS line gives back any password, and no complaint holds it", (chance) => {
-  const [password, quote] = [`SECRET${anyText(chance)}`, chance.one(["'", '"'])];
+  const password = `SECRET${anyText(chance)}`;
+  const quote = chance.one(["'", '"']);
   const quoted = quote + password.replace(/["'\\]/g, "\\$&").replaceAll("\n", "\\n") + quote;
   const line = ["m.M", "required", "password", "=", quoted, ";"].join(
     chance.one([" ", "\n\t", " /* ; */ ", " // '\n"]),

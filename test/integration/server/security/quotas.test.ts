@@ -75,7 +75,8 @@ function pending(response: Promise<unknown>): { isOver: boolean } {
 
 test("a producer over its rate is told to wait, and not listened to meanwhile; others are", async () => {
   const { clock, connect } = await limited({ producer_byte_rate: 100_000 });
-  const [busy, calm] = [await connect("busy"), await connect("calm")];
+  const busy = await connect("busy");
+  const calm = await connect("calm");
   // A burst that fits into the quota windows is not throttled.
   expect((await produce(busy, 500_000)).throttleTimeMs).toBe(0);
   const { responses, throttleTimeMs } = await produce(busy, MB);
@@ -91,7 +92,8 @@ test("a producer over its rate is told to wait, and not listened to meanwhile; o
 
 test("who shares a quota shares its rate", async () => {
   const { connect } = await limited({ producer_byte_rate: 100_000 }, { entityType: "user", entityName: "ANONYMOUS" });
-  const [one, other] = [await connect("one"), await connect("other")];
+  const one = await connect("one");
+  const other = await connect("other");
   await produce(one, 900_000);
   expect((await produce(other, 900_000)).throttleTimeMs).toBeGreaterThan(0);
 });
@@ -117,7 +119,8 @@ test("without an answer the producer is slowed down all the same", async () => {
 
 test("a consumer over its rate gets its records after the wait", async () => {
   const { clock, connect } = await limited({ consumer_byte_rate: 100_000 });
-  const [busy, calm] = [await connect("busy"), await connect("calm")];
+  const busy = await connect("busy");
+  const calm = await connect("calm");
   for (let turn = 0; turn < 4; turn++) await produce(calm, 400_000);
   const bytesOf = ({ responses }: Awaited<ReturnType<typeof fetch>>) =>
     responses
@@ -141,7 +144,8 @@ test("a consumer over its rate gets its records after the wait", async () => {
 
 test("a batch larger than a consumer's quota lets through is sent, and paid for", async () => {
   const { clock, connect } = await limited({ consumer_byte_rate: 1_000 });
-  const [busy, calm] = [await connect("busy"), await connect("calm")];
+  const busy = await connect("busy");
+  const calm = await connect("calm");
   await produce(calm, 100_000);
   const { responses, throttleTimeMs } = await fetch(busy);
   expect((responses[0]!.partitions[0]!.records as Uint8Array).length).toBeGreaterThan(100_000);

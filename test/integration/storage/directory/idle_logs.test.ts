@@ -39,7 +39,8 @@ interface Started extends OpenedDirectory {
 
 function start(opening: DirectoryOpening): Started {
   const opened = openDirectory(opening);
-  const [visited, partitions] = [[] as Log[], new Map<Log, Partition>()];
+  const visited = [] as Log[];
+  const partitions = new Map<Log, Partition>();
   opened.directory.start({
     describe: (topic) => ({ topicId: topicIdOf(topic), config: LOG_CONFIG_DEFAULTS }),
     highWatermarkOf: (log) => (visited.push(log), partitions.get(log)?.highWatermark ?? log.stableOffset),
@@ -149,7 +150,8 @@ test("the checkpoints follow the high watermark and the start of an idle followe
 
 test("the records of an idle log expire on time, and at once after a change of its config", async () => {
   const node = start({ disk: formattedDisk(), settings: { retentionCheckIntervalMs: MINUTE } });
-  const [timed, changed] = [node.log("a", 0, { retentionMs: 10 * MINUTE }), node.log("b")];
+  const timed = node.log("a", 0, { retentionMs: 10 * MINUTE });
+  const changed = node.log("b");
   for (const log of [timed, changed]) await node.write(log, makeBatch(["one"]));
   await node.wait(10 * MINUTE);
   expect([timed.logStartOffset, changed.logStartOffset] as number[]).toEqual([0, 0]);

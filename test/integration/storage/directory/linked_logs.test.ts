@@ -32,7 +32,8 @@ function directory() {
 
 /** The source has the segments | a b | c d | and an empty one. */
 async function pair() {
-  const [from, to] = [directory(), directory()];
+  const from = directory();
+  const to = directory();
   const original = from.log("t");
   for (const value of VALUES) {
     if (value === "c") await original.roll();

@@ -13,12 +13,14 @@ import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts
 import { SlowClock } from "../../../support/slow_clock.ts";
 
 test("a clean stop closes its logs in slices, and they share their fsyncs", async () => {
-  const [disk, clock] = [formattedDisk(), new SlowClock(NOW)];
+  const disk = formattedDisk();
+  const clock = new SlowClock(NOW);
   const opened = openDirectory({ disk, clock, sharesSyncs: true });
   const logs = Array.from({ length: 100 }, (_, partition) => opened.log("a", partition));
   await clock.finish(Promise.all(logs.map((log) => appended(log, makeBatch(["x"], { producerId: 7 })).settled)));
   clock.stepMs = SLICE_MS / 10;
-  let [touched, touchedMax] = [new Set<string>(), 0];
+  let touched = new Set<string>();
+  let touchedMax = 0;
   disk.plan = ({ kind, path }) => {
     if (kind === "write") touched.add(path.split("/")[2]!);
     return "go";
@@ -41,7 +43,8 @@ const SOURCE: PartitionSource = {
 
 /** A closed log with one record in each segment. */
 async function diskWithSegments(count: number): Promise<SimulatedDisk> {
-  const [disk, clock] = [formattedDisk(), new SlowClock(NOW)];
+  const disk = formattedDisk();
+  const clock = new SlowClock(NOW);
   const opened = openDirectory({ disk, clock });
   const log = opened.log("a");
   for (let index = 0; index < count; index++) {

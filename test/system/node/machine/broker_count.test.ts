@@ -229,7 +229,8 @@ test(
 test(
   "a further broker's directory is refused on another machine, and beside an older first broker",
   async () => {
-    const [first, second] = [service(), service()];
+    const first = service();
+    const second = service();
     await second.start();
     await second.program!.stop();
     cpSync(second.dir, `${second.dir}-older`, { recursive: true });

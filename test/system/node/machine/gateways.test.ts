@@ -15,7 +15,8 @@ test.each([
 ])(
   "brokers on %s replicate and change their count although nothing listens at the address that they advertise",
   async (bound, advertised) => {
-    const [node, gateway] = [service(), service()];
+    const node = service();
+    const gateway = service();
     const flags = [
       ...["--set", `listeners=PLAINTEXT://${bound}:${node.port}`],
       ...["--set", `advertised.listeners=PLAINTEXT://${advertised}:${gateway.port}`],
@@ -33,7 +34,8 @@ test.each([
 test.each(["PLAINTEXT", "SASL_SSL"])(
   "a node with %s waits for a proxy that closes its connections, and joins through it",
   async (protocol) => {
-    const [first, second] = [service(), service()];
+    const first = service();
+    const second = service();
     const files = `${first.dir}-secure`;
     if (protocol !== "PLAINTEXT") await printed(["secure", files, "--host", "localhost"]);
     const config = protocol === "PLAINTEXT" ? [] : ["--config", `${files}/server.properties`];

@@ -12,7 +12,8 @@ const service = services();
 test(
   "a broker's directory that was copied before a replica moved there is older at once",
   async () => {
-    const [node, copy] = [service(), service()];
+    const node = service();
+    const copy = service();
     await node.serve(2, "--create-topics", "events:1:1", "--log-level", "debug");
     await node.untilSettled(2);
     await node.says("produce --topic events", "one\n");
@@ -38,7 +39,8 @@ test(
 test(
   "a copy that links to the original is refused, and so is an older directory until its loss is accepted",
   async () => {
-    const [node, copy] = [service(), service()];
+    const node = service();
+    const copy = service();
     const disk = `${node.dir}-disk`;
     for (const dir of [disk, `${node.dir}/millrace.brokers`]) mkdirSync(dir, { recursive: true });
     symlinkSync(disk, `${node.dir}/millrace.brokers/2`);

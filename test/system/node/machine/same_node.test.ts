@@ -50,7 +50,8 @@ test(
       const input = lines.map((line) => `${JSON.stringify(line)}\n`).join("");
       await node.says(`produce --topic old --from-json --acks ${acks}`, input);
     }
-    const [view, configs] = [await viewOf(node), await configsOf(node, 1)];
+    const view = await viewOf(node);
+    const configs = await configsOf(node, 1);
     expect(view.records).toHaveLength(91);
     expect(configs).toContain("log.retention.ms=-1");
 

@@ -145,7 +145,8 @@ test(
 test(
   "with a properties file, the ports of all listeners, all directories and the IDs are derived",
   async () => {
-    const [node, second] = [service(), service()];
+    const node = service();
+    const second = service();
     const file = `${node.dir}.properties`;
     const controller = `127.0.0.1:${node.port + 1}`;
     const listeners = `OUTSIDE://127.0.0.1:${second.port},INSIDE://127.0.0.1:${node.port},QUORUM://${controller}`;

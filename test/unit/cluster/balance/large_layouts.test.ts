@@ -11,7 +11,8 @@ const COUNT = 10_000;
 
 /** Runs a job on a layout with an empty broker. Returns the most reads of replica lists between two pauses. */
 async function mostReads(perMachine: number, job: (layout: Layout, turn: Turn) => Promise<void>): Promise<number> {
-  let [reads, most] = [0, 0];
+  let reads = 0;
+  let most = 0;
   const brokers = Array.from({ length: 8 }, (_, id) => ({
     id,
     rack: null,

@@ -10,7 +10,8 @@ const MOVE = { topic: "t", partition: 0, from: [1], to: [2], bytes: 0 };
 /** Follows a resumed move whose source grows by 1,000 bytes a second, and whose copy by 100. */
 async function follow(isRateFixed: boolean) {
   const clock = new ManualClock(0);
-  const [rates, warnings] = [[] as unknown[], [] as string[]];
+  const rates = [] as unknown[];
+  const warnings = [] as string[];
   const seconds = () => clock.monotonicMs() / 1_000;
   const admin = {
     brokers: () => Promise.resolve([1, 2].map((id) => ({ id, isFenced: false }))),

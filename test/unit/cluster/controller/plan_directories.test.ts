@@ -5,7 +5,9 @@ import { TOPIC_ID, broker, clusterView, directoryOf, partition, partitionsAfter 
 import { numberedId, replayed } from "../../../support/images.ts";
 import { loseDirectories, planDirectories } from "../../../support/whole_plans.ts";
 
-const [first, second, failed] = [directoryOf(1), numberedId(900), numberedId(901)];
+const first = directoryOf(1);
+const second = numberedId(900);
+const failed = numberedId(901);
 const one = broker(1, { logDirs: [first, second] });
 const view = clusterView({
   brokers: [one, broker(2), broker(3)],

@@ -77,7 +77,8 @@ describe("decisions", () => {
 
   test("on any resource are those of a plain judge", () => {
     const chance = new Chance(13);
-    let [yes, no] = [0, 0];
+    let yes = 0;
+    let no = 0;
     for (let round = 0; round < 3000; round++) {
       const image = created(EMPTY_IMAGE, ...Array.from({ length: 1 + chance.below(8) }, () => randomAcl(chance)));
       const index = new AclIndex({ isAllowedWithoutAcl: false });

@@ -117,7 +117,8 @@ describe("a whole broker configuration", () => {
 
   test("with times at which members of groups are removed for ever is refused at the start", () => {
     for (const kind of ["consumer", "share", "streams"]) {
-      const [heartbeat, session] = [`group.${kind}.heartbeat.interval.ms`, `group.${kind}.session.timeout.ms`];
+      const heartbeat = `group.${kind}.heartbeat.interval.ms`;
+      const session = `group.${kind}.session.timeout.ms`;
       expect(problemsOf({ [heartbeat]: "45000" })).toContain(`${heartbeat}=45000 must be less than ${session}=45000`);
       expect(problemsOf({ [session]: "5000" })).toContain(`${heartbeat}=5000 must be less than ${session}=5000`);
       expect(problemsOf({ [`group.${kind}.min.session.timeout.ms`]: "70000" })).toContain("must be at most");

@@ -13,7 +13,8 @@ import {
 
 type Texts = Record<string, string>;
 const TIERING = { "remote.log.storage.system.enable": "true", "rsm.config.storage.root": "/remote" };
-const [COMPACTED, KEPT] = [{ "cleanup.policy": "compact" }, { "retention.ms": "-1" }];
+const COMPACTED = { "cleanup.policy": "compact" };
+const KEPT = { "retention.ms": "-1" };
 const TOPICS: [string, Texts][] = [
   ["__consumer_offsets", COMPACTED],
   ["__transaction_state", COMPACTED],

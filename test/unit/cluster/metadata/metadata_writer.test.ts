@@ -62,7 +62,8 @@ test("a long search yields, and does not split the batch", async () => {
 
 test("a step that asks for its offset gets it, although the quorum appends between turns", async () => {
   const { log, turns, writer } = setUp(5, 1);
-  let [promised, isDone] = [-1, false];
+  let promised = -1;
+  let isDone = false;
   const written = writer.write(function* (nextOffset) {
     yield* steps("a");
     promised = nextOffset();

@@ -6,7 +6,8 @@ import { replayed } from "../../../support/images.ts";
 
 function counts({ tally }: MetadataImage) {
   const { leaderless, reassigning, unpreferred, withElr } = tally;
-  const [replicas, led] = [[1, 2].map((id) => tally.replicasOn(id)), [1, 2].map((id) => tally.ledBy(id))];
+  const replicas = [1, 2].map((id) => tally.replicasOn(id));
+  const led = [1, 2].map((id) => tally.ledBy(id));
   return { replicas, led, leaderless, reassigning, unpreferred, withElr };
 }
 

@@ -4,11 +4,14 @@ import { Chance } from "../../../support/chance.ts";
 
 test("a table holds what a map holds, while it grows and names go", () => {
   const chance = new Chance(1);
-  const [table, model] = [new PatternTable(), new Map<string, number>()];
+  const table = new PatternTable();
+  const model = new Map<string, number>();
   const anyName = () =>
     Array.from({ length: 1 + chance.below(5) }, () => chance.one(["a", "b", "😀", "x".repeat(15)])).join("");
   for (let step = 0; step < 10_000; step++) {
-    const [owner, name, asked] = [chance.below(4), anyName(), anyName()];
+    const owner = chance.below(4);
+    const name = anyName();
+    const asked = anyName();
     const bits = chance.is(0.4) ? 0 : 1 << chance.below(32);
     const kind = chance.one([WHOLE, START] as const);
     table.set(owner, name, kind, bits);

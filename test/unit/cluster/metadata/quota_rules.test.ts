@@ -30,7 +30,8 @@ test("the closest rule holds, and the next one when it goes", () => {
     { "client-id": ANY },
   ];
   const pair = JSON.stringify(["alice", "app"]);
-  const [user, client] = [JSON.stringify(["alice"]), JSON.stringify([null, "app"])];
+  const user = JSON.stringify(["alice"]);
+  const client = JSON.stringify([null, "app"]);
   const sharedBy = [pair, pair, user, pair, pair, user, client, client];
   const index = new QuotaRules();
   let image = rules.reduce((before, sides, at) => altered(before, sides, at + 1), EMPTY_IMAGE);

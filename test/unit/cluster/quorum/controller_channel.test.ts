@@ -10,10 +10,8 @@ import { NOW, outcomeOf } from "../../../support/log_harness.ts";
 import { ManualClock } from "../../../support/manual_clock.ts";
 
 const CALL = { request: allocateProducerIdsRequest, response: allocateProducerIdsResponse };
-const [FROZEN, NEXT] = [
-  { host: "frozen", port: 1 },
-  { host: "next", port: 1 },
-];
+const FROZEN = { host: "frozen", port: 1 };
+const NEXT = { host: "next", port: 1 };
 
 function connection(responses: boolean): Promise<Client> {
   const response = Promise.withResolvers<object>();

@@ -56,11 +56,9 @@ const TRANSITIONS = {
 } satisfies Record<Role, Partial<Record<ElectionEvent["kind"], Role[]>>>;
 
 test("every event has an outcome in every state that a voter can come to, and none takes a promise back", () => {
-  const [ids, both, epochs] = [
-    [1, 2, 3],
-    [false, true],
-    [3, 4, 5, 6],
-  ];
+  const ids = [1, 2, 3];
+  const both = [false, true];
+  const epochs = [3, 4, 5, 6];
   const events: Record<ElectionEvent["kind"], ElectionEvent[]> = {
     heard: epochs.flatMap((epoch) => [-1, ...ids].map((id) => heard(epoch, id))),
     vote: [...ids, 4].flatMap((id) =>

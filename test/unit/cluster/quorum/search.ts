@@ -237,7 +237,8 @@ function sent(world: World, id: number): World {
 
 /** Leader `id` receives the last fetch request of `other`. The response may be lost. */
 function fetched(world: World, id: number, other: number, rules: Rules, isAnswered: boolean): World {
-  const [leader, follower] = [world.nodes[id]!, world.nodes[other]!];
+  const leader = world.nodes[id]!;
+  const follower = world.nodes[other]!;
   const { count, lastEpoch } = follower.fetch!;
   const epochs = historyOf(leader.log);
   const view = { ...placeOf(leader.log), epochs, startOffset: 0, snapshots: [] } as unknown as Parameters<

@@ -99,7 +99,8 @@ const SCRIPTS: Readonly<Record<string, string>> = {
 
 /** Returns the lines with the results that the events had. */
 function run(lines: readonly string[]): string[] {
-  let [nowMs, opened] = [0, ""];
+  let nowMs = 0;
+  let opened = "";
   const state = {
     leaderEpoch: 1,
     epochs: { latestEpoch: 1 },

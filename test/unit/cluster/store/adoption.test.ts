@@ -65,7 +65,8 @@ describe("without its metadata log a directory", () => {
   });
 
   test("is refused, too, when that log is there and empty, or begins with damage", async () => {
-    const [empty, damaged] = [await filled(), afterKill(await filled())];
+    const empty = await filled();
+    const damaged = afterKill(await filled());
     const log = `${METADATA}/00000000000000000000.log`;
     empty.install(log, new Uint8Array(0));
     damaged.flip(log, 40, 0xff);

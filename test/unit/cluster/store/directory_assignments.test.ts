@@ -14,7 +14,9 @@ import { NODE_ID, bootstrapped, numberedId, replayed } from "../../../support/im
 import { NOW, microtasks } from "../../../support/log_harness.ts";
 import { TickingClock } from "../../../support/store_harness.ts";
 
-const [TOPIC, OLD, NEW] = [numberedId(1), numberedId(2), numberedId(3)] as [Uuid, Uuid, Uuid];
+const TOPIC = numberedId(1) as Uuid;
+const OLD = numberedId(2) as Uuid;
+const NEW = numberedId(3) as Uuid;
 
 const partition = (replicas: number[], directories: Uuid[]): PartitionImage => ({
   replicas,

@@ -65,7 +65,8 @@ describe("a file system that ignores case", () => {
     const renames = Promise.withResolvers<void>();
     disk.whileWorking = (kind) => (kind === "name" ? renames.promise : null);
     disk.hasThreads = true;
-    const [removing, creating] = [remove(store, "Orders"), create(store, "orders")];
+    const removing = remove(store, "Orders");
+    const creating = create(store, "orders");
     for (let turn = 0; turn < 20; turn++) await microtasks();
     expect([store.image.topic("Orders"), store.image.topic("orders")]).toEqual([undefined, undefined]);
     renames.resolve();

@@ -263,7 +263,8 @@ describe("a disk that fails", () => {
     const [first, second] = store.image.brokers.get(1)!.logDirs;
     disks[1]!.plan = ({ kind }) => (kind === "write" ? "EIO" : "go");
     const places = placesOf(store, "t");
-    const [well, ill] = [places.indexOf(first!), places.indexOf(second!)];
+    const well = places.indexOf(first!);
+    const ill = places.indexOf(second!);
     expect(await append(store.partitions.find("t", ill)!, "lost").catch(() => "refused")).toBe("refused");
     expect(disks[1]!.fault).not.toBeNull();
     expect(await append(store.partitions.find("t", well)!, "more")).toBe(1);

@@ -41,10 +41,8 @@ test("configs that would do harm are left out and told at the start, and can be 
     expect(told).toContain(name);
   }
   const wrong = () => store.problems.list(10).problems.map(({ kind, topic: name }) => [kind, name]);
-  const [ofOthers, ofTopic] = [
-    ["config_not_in_force", null],
-    ["config_not_in_force", "t"],
-  ];
+  const ofOthers = ["config_not_in_force", null];
+  const ofTopic = ["config_not_in_force", "t"];
   expect(wrong()).toEqual([ofOthers, ofOthers, ofOthers, ofTopic]);
   const taken = await incrementalAlterConfigs(
     store,

@@ -19,12 +19,10 @@ function copy(id: string, baseOffset: number, nextOffset: number): RemoteSegment
 const listOf = (...copies: RemoteSegment[]) => SegmentList.of({} as PartitionId, copies);
 
 test("suspects have a found offset, deleted records or another history, or lie around an interrupted purge", () => {
-  const [front, clean, found, overlapping] = [
-    copy("front", 0, 10),
-    copy("clean", 10, 20),
-    copy("a", 20, 30),
-    copy("b", 25, 40),
-  ];
+  const front = copy("front", 0, 10);
+  const clean = copy("clean", 10, 20);
+  const found = copy("a", 20, 30);
+  const overlapping = copy("b", 25, 40);
   const interrupted = [copy("old", 50, 60), copy("new", 50, 60), copy("around", 55, 70)];
   const list = listOf(front, clean, found, overlapping, ...interrupted, copy("later", 70, 90), copy("fork", 90, 120));
   const suspects = list.finished.filter(suspectTest(list, LOG, new Map([[27, 28]])));

@@ -48,7 +48,8 @@ test.each(Array.from({ length: 100 }, (_, seed) => seed))("both decoders agree, 
 });
 
 test.each([-1, 0, 1 << 20])("a batch length of %p spoils only its own entry", (length) => {
-  const [good, damaged] = [makeBatch(["good"]), makeBatch(["damaged"])];
+  const good = makeBatch(["good"]);
+  const damaged = makeBatch(["damaged"]);
   new DataView(damaged.buffer, damaged.byteOffset).setInt32(8, length);
   const { batches } = decodeStreamFrame(frameOf(bodyOf([Buffer.concat([damaged, good]), good])));
   expect(batches.map((pieces) => Buffer.concat(pieces).length)).toEqual([damaged.length + good.length, good.length]);

@@ -55,7 +55,8 @@ class World {
 test.each([20, 90, 900])("a job takes most of %d spare MiB/s, and the queue stays short", async (spare) => {
   const world = new World(spare);
   await world.readFor(12_000);
-  const [from, startMs] = [world.reads.length, world.nowMs];
+  const from = world.reads.length;
+  const startMs = world.nowMs;
   expect(await world.readFor(10_000)).toBeGreaterThan(0.75 * spare);
   const queues = world.reads.slice(from).map(({ queuedMs }) => queuedMs);
   // A queue of about one latency does not make a step late, and the fastest volume settles there.
@@ -102,7 +103,8 @@ test.each<[string, (world: World) => void]>([
 });
 
 test("a paced job reads without readahead, from 8 MiB beyond its range, and only what is missing", async () => {
-  const [world, reads] = [new World(1_000), [] as unknown[]];
+  const world = new World(1_000);
+  const reads = [] as unknown[];
   const file = {
     isResident: (position: number, length: number) => position + length <= 8.5 * MIB,
     warm: async (...read: unknown[]) => void reads.push(read),

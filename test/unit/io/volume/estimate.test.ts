@@ -72,7 +72,8 @@ test("requests of middle size are scarce once the volume has shown that it moves
 
 test("small writes that queue behind a large one do not pass for all that the volume can do", () => {
   const { time, volume } = device();
-  const [large, small] = [transferOf(128 << 20), transferOf(4 * KIB)];
+  const large = transferOf(128 << 20);
+  const small = transferOf(4 * KIB);
   for (let turn = 0; turn < 5; turn++) {
     const beganMs = volume.begin(large);
     while (time.nowMs < beganMs + large.bytes / GP3.bytesPerMs) {

@@ -18,7 +18,9 @@ test("the series of tiered topics are limited, and written in turns", async () =
       return topics;
     },
   } as unknown as Tier;
-  const [clock, exposition, allowed] = [new BusyClock(), new Exposition(), new Allowance(400)];
+  const clock = new BusyClock();
+  const exposition = new Exposition();
+  const allowed = new Allowance(400);
   expect(await clock.turnsOf(() => addTier(exposition, tier, allowed, new Turn(clock)), 0.1)).toBeGreaterThan(10);
   expect(
     Buffer.concat(exposition.pieces())

@@ -11,7 +11,9 @@ import { ManualClock } from "../../../support/manual_clock.ts";
 /** An echo server with descriptors for 16 connections, of which 2 are reserved. */
 function open(properties: [string, string][] = [], { authenticates = false, listener = "A" } = {}) {
   const served: AdmittedConnection[] = [];
-  const [net, clock, { config }] = [new SimulatedNet(), new ManualClock(), parseBrokerConfig(new Map(properties))];
+  const net = new SimulatedNet();
+  const clock = new ManualClock();
+  const { config } = parseBrokerConfig(new Map(properties));
   net.connectionsMax = 16;
   const admission: Admission = new Admission({
     net,

@@ -44,7 +44,8 @@ test.each([
   { clients: "silent", length: 500_000, sent: 300_000, trickles: false, losesSome: true },
   { clients: "parked", length: PARKED_BYTES, sent: PARKED_BYTES, trickles: false, losesSome: false },
 ])("$clients clients give way to a large request", async ({ length, losesSome, sent, trickles }) => {
-  const [net, clock] = [new SimulatedNet(), new ManualClock()];
+  const net = new SimulatedNet();
+  const clock = new ManualClock();
   const { config } = parseBrokerConfig(new Map([["queued.max.request.bytes", "1048576"]]));
   const server = new Server({
     net,
@@ -57,14 +58,16 @@ test.each([
   });
   server.listen("A", { host: "", port: 1, buffers: SYSTEM_BUFFERS });
   const begin = (declared: number, bytes: number) => {
-    const [peer, prefix] = [net.connect(1)!, Buffer.alloc(4)];
+    const peer = net.connect(1)!;
+    const prefix = Buffer.alloc(4);
     prefix.writeInt32BE(declared);
     peer.send(prefix);
     for (let at = 0; at < bytes; at += 1_000) peer.send(new Uint8Array(1_000));
     return peer;
   };
   const others = Array.from({ length: 10 }, () => begin(length, sent));
-  const [small, large] = [begin(1_000, 1_000), begin(900_000, 900_000)];
+  const small = begin(1_000, 1_000);
+  const large = begin(900_000, 900_000);
   expect([small.available, large.available]).toEqual([1, 0]);
   for (let sweeps = 0; sweeps < 240 && large.available === 0; sweeps++) {
     expect(server.requestMemory.pendingRequestBytes).toBeLessThan(1_048_576);

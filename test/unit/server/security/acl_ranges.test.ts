@@ -74,13 +74,15 @@ test("the index decides like a linear scan, also after removals", () => {
   const chance = new Chance(1);
   for (let round = 0; round < 150; round++) {
     const all = Array.from({ length: 60 }, () => randomAclWithRanges(chance));
-    const [index, image] = [new AclIndex(SETTINGS), replayed(NEW, all.map(adding))];
+    const index = new AclIndex(SETTINGS);
+    const image = replayed(NEW, all.map(adding));
     index.follow(image);
     index.follow(replayed(image, [...all.keys()].slice(40).map(removing)));
     const acls = all.slice(0, 40);
     for (let count = 0; count < 40; count++) {
       const asked = randomQuestionForRanges(chance);
-      const [type, operation] = [asked.resourceType as ResourceType, asked.operation as Operation];
+      const type = asked.resourceType as ResourceType;
+      const operation = asked.operation as Operation;
       expect(includesOperation(index.allowed(asked, type, asked.name), operation)).toBe(decide(acls, asked));
       expect(index.isAllowedOnAny(asked, type, operation)).toBe(decideAny(acls, asked));
     }
@@ -109,7 +111,8 @@ test("a range that an earlier release stored matches nobody until metadata.versi
 });
 
 test("a stored range that is removed while metadata.version is raised is never in force", () => {
-  const [index, image] = [new AclIndex(SETTINGS), replayed(OLD, [adding(reading("10.0.0.0/8"), 0)])];
+  const index = new AclIndex(SETTINGS);
+  const image = replayed(OLD, [adding(reading("10.0.0.0/8"), 0)]);
   index.follow(image);
   for (const _ of index.followInSteps(replayed(image, [removing(0), adding(reading("12.0.0.1"), 1), RAISE]))) {
     expect(index.allowed({ principal: "User:alice", host: "10.0.0.1" }, ResourceType.TOPIC, "t")).toBe(0);

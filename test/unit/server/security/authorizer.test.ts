@@ -30,7 +30,8 @@ function removing(id: number): MetadataRecord {
 const MANY = Array.from({ length: COUNT }, (_, id) => allowing(id));
 
 test("the first ACLs load in turns, and a decision that cannot wait sees them all", async () => {
-  const [clock, image] = [new BusyClock(), replayed(EMPTY_IMAGE, MANY)];
+  const clock = new BusyClock();
+  const image = replayed(EMPTY_IMAGE, MANY);
   const patient = new Authorizer(SETTINGS, () => image, SILENT_LOGGER);
   expect(await clock.turnsOf(async () => patient.catchUp(clock), 1)).toBeGreaterThan(50);
   expect(patient.catchUp(clock)).toBeNull();
@@ -71,7 +72,8 @@ test("between two images, every decision is that of one of them", () => {
     const questions = Array.from({ length: 20 }, () => randomQuestion(chance));
     const allowed = (one: AclIndex): number[] =>
       questions.map((asked) => one.allowed(asked, asked.resourceType as ResourceType, asked.name));
-    const [olds, news] = [allowed(before!), allowed(after!)];
+    const olds = allowed(before!);
+    const news = allowed(after!);
     for (const _ of index!.followInSteps(images[1]!)) {
       expect(allowed(index!).filter((now, at) => (now ^ olds[at]!) & (now ^ news[at]!))).toEqual([]);
     }

@@ -82,7 +82,8 @@ test.each(LOSSES)("after a clean stop, %s", async (_, lose, first, last) => {
   await world.stop();
   lose(world);
   world.disk.settle();
-  const [before, offsets] = [contentOf(world), `offsets ${first} to ${last}`];
+  const before = contentOf(world);
+  const offsets = `offsets ${first} to ${last}`;
   expect(reports(world)).toEqual([expect.stringContaining(offsets)]);
   // The second start no longer has the clean shutdown marker.
   for (let start = 0; start < 2; start++) {
@@ -196,7 +197,8 @@ test("a log that starts anew is not damaged by a power cut before its first segm
   const world = await threeSegments();
   const states: LivedDirectory[] = [];
   world.disk.plan = () => {
-    const [log, disk] = [world.directory.findLog("t", 0), world.disk.crash({})];
+    const log = world.directory.findLog("t", 0);
+    const disk = world.disk.crash({});
     // The periodic checkpoint can run at any of these moments.
     if (log?.isOpen && log.isOnDisk)
       disk.install(`${DATA}/recovery-point-offset-checkpoint`, Buffer.from(`0\n1\nt 0 ${log.recoveryPoint}\n`));
@@ -252,7 +254,8 @@ describe("while the files that a compaction replaced wait for their removal", ()
 test("a log whose file is put back opens again", async () => {
   const world = await threeSegments();
   await world.stop();
-  const [path, bytes] = [world.segments[1]!, contentOf(world)[1]!];
+  const path = world.segments[1]!;
+  const bytes = contentOf(world)[1]!;
   world.disk.remove(path);
   await expect(world.start()).rejects.toThrow(LogDamaged);
   (world.disk = world.disk.kill()).install(path, bytes);
@@ -414,7 +417,8 @@ describe("a journal", () => {
   });
 
   test("of an earlier release restores only the later of two lives", async () => {
-    const [first, second] = [await new LivedDirectory("journal").start(), await new LivedDirectory("journal").start()];
+    const first = await new LivedDirectory("journal").start();
+    const second = await new LivedDirectory("journal").start();
     await first.append(6);
     await second.append();
     second.sent = 111;

@@ -5,7 +5,8 @@ import { ManualClock } from "../../../support/manual_clock.ts";
 
 test("a deleted folder keeps its files until its new name is durable", async () => {
   const clock = new ManualClock();
-  const [syncBegan, syncEnded] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const syncBegan = Promise.withResolvers<void>();
+  const syncEnded = Promise.withResolvers<void>();
   const removed: string[] = [];
   const disk = {
     statSoon: () => ({}),

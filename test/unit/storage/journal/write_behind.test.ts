@@ -215,7 +215,8 @@ test.each([
   await send();
   await pass(200);
   await send();
-  const [killed, logger] = [disk.kill(), new RecordingLogger()];
+  const killed = disk.kill();
+  const logger = new RecordingLogger();
   killed.flip(`${JOURNAL}/0`, position, 1);
   expect(readValues(openDirectory({ disk: killed, logger }).log("t", 0, COMMIT))).toEqual(sent);
   expect(logger.lines.join()).toContain("warn the journal has corrupt blocks");
@@ -238,7 +239,8 @@ test("a replay takes nothing from an earlier generation behind a torn first bloc
 
 test("a replay warns when the first header is destroyed", async () => {
   const { disk } = await world();
-  const [killed, logger] = [disk.kill(), new RecordingLogger()];
+  const killed = disk.kill();
+  const logger = new RecordingLogger();
   killed.file(`${JOURNAL}/0`).write([new Uint8Array(512).fill(7)], 0);
   openDirectory({ disk: killed, logger });
   expect(logger.lines.join()).toContain("warn the journal has corrupt blocks");

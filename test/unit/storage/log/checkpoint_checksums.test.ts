@@ -32,7 +32,8 @@ test.each([false, true])("every flipped bit leaves the right offset or none (wit
     const bytes = disk.readAll(path)!.slice();
     for (let bit = 0; bit < bytes.length * 8 && !path.endsWith("properties"); bit++) {
       disk.install(path, bytes.with(bit >> 3, bytes[bit >> 3]! ^ (1 << (bit & 7))));
-      const [own, foreign] = [open(), readForeignCheckpoint(disk, path)];
+      const own = open();
+      const foreign = readForeignCheckpoint(disk, path);
       for (const [at, right] of OFFSETS.entries()) {
         const found = [
           ...Object.values(own.of("t", at)),

@@ -32,7 +32,8 @@ test("callers that share a write of a checkpoint file all wait for it", async ()
 });
 
 test("a large checkpoint file is formatted in slices, and a change formats only its own lines again", async () => {
-  const [disk, clock] = [formattedDisk(), new SlowClock()];
+  const disk = formattedDisk();
+  const clock = new SlowClock();
   const checkpoints = new DirectoryCheckpoints(disk, DATA, SILENT_LOGGER, clock);
   for (let partition = 0; partition < 5_000; partition++) checkpoints.setRecoveryPoint("t", partition, 1 as Offset);
   clock.stepMs = SLICE_MS;
@@ -47,11 +48,13 @@ test("a large checkpoint file is formatted in slices, and a change formats only 
 });
 
 test("a checkpoint file has the entries of a map after any changes", () => {
-  const [checkpoint, model] = [new OffsetCheckpoint(), new Map<string, number>()];
+  const checkpoint = new OffsetCheckpoint();
+  const model = new Map<string, number>();
   let seed = 1;
   const below = (count: number): number => (seed = (seed * 48_271) % 0x7fff_ffff) % count;
   for (let step = 1; step <= 12_000; step++) {
-    const [topic, partition] = [`t${below(40)}`, below(30)];
+    const topic = `t${below(40)}`;
+    const partition = below(30);
     if (below(10) < (step <= 6_000 ? 8 : 1)) {
       checkpoint.set(topic, partition, step as Offset);
       model.set(`${topic} ${partition}`, step);

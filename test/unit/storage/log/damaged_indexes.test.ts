@@ -21,7 +21,8 @@ import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts
 
 const config = { segmentBytes: 1_700, indexIntervalBytes: 250 };
 const COUNT = 15;
-const [SEALED, ACTIVE] = [0, 8];
+const SEALED = 0;
+const ACTIVE = 8;
 const timeOf = (offset: number): TimestampMs => (NOW + 10 * offset) as TimestampMs;
 const batchAt = (offset: number): Uint8Array => batchOfSize(200, { nowMs: timeOf(offset) });
 const BATCH_BYTES = batchAt(0).length;

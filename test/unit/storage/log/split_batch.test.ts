@@ -96,7 +96,8 @@ test.each([1, 2, 3, 7, 1_000])("record heads are read from pieces of %d bytes", 
     timestamp: (NOW + at * 100_000) as TimestampMs,
   }));
   const bytes = makeBatch(timed).subarray(batch.RECORDS_AT);
-  const [heads, seen] = [new RecordHeaderParser(), [] as number[][]];
+  const heads = new RecordHeaderParser();
+  const seen = [] as number[][];
   for (let at = 0; at < bytes.length; at += size)
     heads.take(bytes.subarray(at, at + size), (...deltas) => seen.push(deltas));
   expect([seen, heads.isComplete, heads.largestRecordBytes]).toEqual([
@@ -117,7 +118,8 @@ function tightLog() {
     flushMode: "os" as const,
     messageTimestampAfterMaxMs: INT64_MAX,
   };
-  const [clock, disk] = [new ManualClock(NOW), simulatedDisk()];
+  const clock = new ManualClock(NOW);
+  const disk = simulatedDisk();
   const limits = { unrememberedBytesMax: Infinity, unpackedBytesMax: 4 * MIB };
   const environment = createLogEnvironment({ disk, clock, random: noRandom, codecs, ...limits });
   return { clock, disk, environment, log: openLog({ clock, config, disk, environment }).log };

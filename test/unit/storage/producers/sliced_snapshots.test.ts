@@ -6,7 +6,8 @@ import { NOW, appended, crc32c, makeBatch } from "../../../support/log_harness.t
 import { SlowClock } from "../../../support/slow_clock.ts";
 
 test("a snapshot is encoded in slices, and has none of the batches that are appended meanwhile", async () => {
-  const [disk, clock] = [formattedDisk(), new SlowClock(NOW)];
+  const disk = formattedDisk();
+  const clock = new SlowClock(NOW);
   const log = openDirectory({ disk, clock, thresholds: { producersPerSlice: 2 } }).log("a");
   const send = (producerId: number, baseSequence: number) =>
     appended(log, makeBatch(["x"], { producerId, baseSequence }));

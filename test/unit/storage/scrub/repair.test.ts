@@ -116,7 +116,8 @@ test.each([
     replica.append(keyed("k", "aborted", { producerId: 7, attributes: TRANSACTIONAL_BIT }));
     replica.append(marker(7, 0, true));
   }
-  const [whole, committed] = [bytesOf(one), committedOf(one)];
+  const whole = bytesOf(one);
+  const committed = committedOf(one);
   const { path, position } = one.placeOf(offset);
   one.disk.chill(path);
   one.disk.planRead = (read, at, length) =>

@@ -7,7 +7,8 @@ import { TickingClock, openStore } from "../../../support/store_harness.ts";
 
 /** Returns the seconds until a stall is detected, with a 5 s timeout and one fsync of `bytes` that never returns. */
 function secondsToStall(bytes: number, othersBytes: number): number {
-  const [disk, clock] = [simulatedDisk(), new ManualClock()];
+  const disk = simulatedDisk();
+  const clock = new ManualClock();
   const watch = new StallWatch(disk, clock);
   watch.start("/data", 5_000, new RecordingLogger());
   disk.pendingSyncs.begin(bytes);
@@ -37,7 +38,9 @@ test.each([
   ["another file system", 2, 5.5],
 ])("a quiet directory beside a busy one on %s", async (_, busyFileSystem, expectedSeconds) => {
   const onFileSystem = (id: number) => Object.assign(simulatedDisk(), { fileSystemOf: () => id });
-  const [quiet, busy, clock] = [onFileSystem(1), onFileSystem(busyFileSystem), new TickingClock()];
+  const quiet = onFileSystem(1);
+  const busy = onFileSystem(busyFileSystem);
+  const clock = new TickingClock();
   const store = await openStore({ disk: busy, dir: "/a", others: [{ disk: quiet, dir: "/b" }], clock });
   quiet.pendingSyncs.begin(4096);
   let seconds = 0;

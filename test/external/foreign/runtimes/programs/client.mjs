@@ -2,7 +2,8 @@
 import { connect } from "millrace";
 
 const [url, ca] = process.argv.slice(2);
-const [name, value] = [crypto.randomUUID(), "안녕".repeat(20_000)];
+const name = crypto.randomUUID();
+const value = "안녕".repeat(20_000);
 for (const compression of ["none", "gzip", "zstd", "snappy", "lz4"]) {
   const db = await connect(url, { compression, properties: { "ssl.ca.location": ca } });
   const topic = await db.topic(name);

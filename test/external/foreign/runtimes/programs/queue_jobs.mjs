@@ -29,7 +29,8 @@ export async function runJobs(way, dir) {
   await queue.work(handler, { concurrency: 2, attempts: 2, backoff: { delay: 10 } });
   const valuesOf = async (items) => [...new Set(await Array.fromAsync(items, ({ value }) => value))].sort();
   while ((await valuesOf(results.read())).length < 4 || (await queue.counts()).dead === 0) await sleep(10);
-  const [done, dead] = [await valuesOf(results.read()), await valuesOf(queue.dead())];
+  const done = await valuesOf(results.read());
+  const dead = await valuesOf(queue.dead());
   await db.close();
   await broker?.close();
   return `done: ${done.join(", ")}; dead: ${dead.join(", ")}`;

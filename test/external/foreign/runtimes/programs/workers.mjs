@@ -13,7 +13,8 @@ if (isMainThread) {
   }
 } else {
   const dir = `workers-${crypto.randomUUID()}`;
-  const [log, broker] = [await openLog({ dir, topic: "t" }), await startBroker({ dir, port: 0 })];
+  const log = await openLog({ dir, topic: "t" });
+  const broker = await startBroker({ dir, port: 0 });
   const producer = new Kafka({ brokers: [`127.0.0.1:${broker.port}`], logLevel: 0 }).producer();
   await producer.connect();
   await producer.send({ topic: "t", messages: [{ value: "x" }] });

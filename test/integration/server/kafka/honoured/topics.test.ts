@@ -37,7 +37,8 @@ describe("levels of compression change how small records get:", () => {
       const configs = { "compression.type": codec, [name]: level };
       return (await produced(configs, batchOf([WORDS]))).sizeBytes;
     };
-    const [small, large] = [await sizeAt(high), await sizeAt(low)];
+    const small = await sizeAt(high);
+    const large = await sizeAt(low);
     expect(small).toBeGreaterThan(100);
     expect(small).toBeLessThan(large);
   });

@@ -3,10 +3,13 @@ import { OffsetMap } from "../../../../../engine/server/coordinators/group/offse
 import { Chance } from "../../../../support/chance.ts";
 
 test.each([2, 12])("it agrees with a plain map, with up to %d partitions of two topics", (partitions) => {
-  const [map, plain, chance] = [new OffsetMap<number>((value) => value), new Map<string, number>(), new Chance(1)];
+  const map = new OffsetMap<number>((value) => value);
+  const plain = new Map<string, number>();
+  const chance = new Chance(1);
   const texts = () => Array.from(map.entriesOf("g"), ([topic, partition, value]) => `${topic} ${partition},${value}`);
   for (let step = 1; step < 500; step++) {
-    const [topic, partition] = [chance.one(["a", "b"]), chance.below(partitions)];
+    const topic = chance.one(["a", "b"]);
+    const partition = chance.below(partitions);
     const key = `${topic} ${partition}`;
     expect(map.get("g", topic, partition)).toBe(plain.get(key));
     if (chance.is(0.4)) expect(map.delete("g", topic, partition) !== undefined).toBe(plain.delete(key));

@@ -172,7 +172,8 @@ describe("a fetch that takes several turns", () => {
 
   /** Each look at the clock ends a turn. `action` runs once, between two turns of `stage`. */
   function during(stage: string, { broker: { clock }, time }: Rig, transitions: Transitions, action: () => void): void {
-    let [nowMs, isDone] = [time.nowMs, false];
+    let nowMs = time.nowMs;
+    let isDone = false;
     clock.monotonicMs = () => (transitions.stage === stage ? (nowMs += TURN_MS_MAX) : nowMs) as MonotonicMs;
     clock.atEndOfTick = (next) =>
       time.atEndOfTick(() => {
