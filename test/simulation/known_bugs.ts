@@ -86,8 +86,8 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
   "stream-left-early": {
     what: "a partition leaves a working stream while its fetcher has no connection",
     file: "engine/cluster/replication/partition_mode.ts",
-    right: 'event === "detached" || lanes[wanted].isWorking',
-    wrong: 'event !== "fetched" || lanes[wanted].isWorking',
+    right: 'event === "detached" || connections[wanted].isWorking',
+    wrong: 'event !== "fetched" || connections[wanted].isWorking',
     ailment: "a burst without new connections",
   },
   "wrong-broker": {
@@ -171,14 +171,14 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     wrong: "return ErrorCode.NONE;",
     also: {
       file: "engine/cluster/replication/follower.ts",
-      right: 'if (epochOfCopied(head, 0) > this.leaderEpoch) return "stop";',
+      right: 'if (epochOfCopied(firstChunk, 0) > this.leaderEpoch) return "stop";',
       wrong: "",
     },
   },
   "kafka-18723": {
     what: "a follower takes batches of a later epoch than it has asked with",
     file: "engine/cluster/replication/follower.ts",
-    right: 'if (epochOfCopied(head, 0) > this.leaderEpoch) return "stop";',
+    right: 'if (epochOfCopied(firstChunk, 0) > this.leaderEpoch) return "stop";',
     wrong: "",
   },
   "kafka-14704": {

@@ -84,7 +84,7 @@ export function topicNames(operation: Operation): Promise<string[]> {
   });
 }
 
-/** Changes only what differs, so that opening a topic needs no right to alter it. */
+/** Changes only what differs, so that opening a topic needs no permission to alter it. */
 export async function applyConfigs(operation: Operation, name: string, wanted: Readonly<Record<string, string>>) {
   const present = await describeConfigs(operation, name, Object.keys(wanted));
   const configs = Object.entries(wanted)

@@ -220,7 +220,7 @@ const updateFeatures = onCluster<typeof updateFeaturesRequest, typeof updateFeat
   results: [],
 }));
 
-/** Any client may list the brokers. Its authorized operations and Millrace's tags need a right on the cluster. */
+/** Any client may list the brokers. Its authorized operations and Millrace's tags need a permission on the cluster. */
 const describeCluster = guard<typeof describeClusterRequest, typeof describeClusterResponse>(
   async (request, { call, go, permissions }) => {
     // Only a health check asks for fenced brokers, and other callers need not pay for a pass over the topics.

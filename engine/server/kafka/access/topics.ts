@@ -136,7 +136,7 @@ async function authorizeTopics<Requested extends RequestedTopic>(
 const CREATION_DENIED = { errorCode: DENIED, errorMessage: "Authorization failed.", configs: null } as const;
 const RECOVERY_DENIED = {
   ...CLUSTER_DENIED,
-  errorMessage: "Recovering a topic needs ClusterAction on the cluster, and the right to create the topic.",
+  errorMessage: "Recovering a topic needs ClusterAction on the cluster, and the permission to create the topic.",
   configs: null,
 } as const;
 

@@ -271,7 +271,7 @@ test.each([false, true])(
   },
 );
 
-test("ClusterAction alone lets a broker expire a stream's part, and no right on the topic does", async () => {
+test("ClusterAction alone lets a broker expire a stream's part, and no permission on the topic does", async () => {
   await using world = await secured();
   const { broker, offset, partition, stack, topic } = world;
   const dial = async (more: object) =>

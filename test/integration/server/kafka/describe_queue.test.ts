@@ -44,7 +44,7 @@ async function started() {
       { request: describeQueueRequest, response: describeQueueResponse },
       { topicId: idOf(topic), partition: 0, ...fields },
     );
-  /** The test's own user loses every right to it. */
+  /** The test's own user loses every permission to it. */
   const giveToAlice = (resourceType: number, resourceName: string) => {
     const rule = { patternType: 3, principal: "User:alice", host: "*", operation: 2, permissionType: 3 };
     const creations = [{ ...rule, resourceType, resourceName }];
@@ -121,7 +121,7 @@ test("bad requests are refused", async () => {
 test.each([
   ["topic", TOPIC, JOBS, ErrorCode.TOPIC_AUTHORIZATION_FAILED],
   ["group", GROUP, JOBS, ErrorCode.GROUP_AUTHORIZATION_FAILED],
-])("without a right to the %s, nobody sees progress or rejects a job", async (_, type, name, code) => {
+])("without a permission to the %s, nobody sees progress or rejects a job", async (_, type, name, code) => {
   const { ask, broker, client, giveToAlice, idOf, queue } = await started();
   await queue.add(1);
   const member = new ShareMemberClient(client, JOBS, "m");
@@ -134,7 +134,7 @@ test.each([
   expect(broker.shares.partitions.deadLetterCounts.written).toBe(0);
 });
 
-test("without a right to the state topic, nobody counts its jobs", async () => {
+test("without a permission to the state topic, nobody counts its jobs", async () => {
   const { ask, giveToAlice } = await started();
   await giveToAlice(TOPIC, STATE);
   for (const count of ["delayed", "dead"]) {

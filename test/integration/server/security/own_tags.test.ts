@@ -1,4 +1,4 @@
-/** Millrace's own tagged fields need a right on the cluster. The client is User:ANONYMOUS. */
+/** Millrace's own tagged fields need a permission on the cluster. The client is User:ANONYMOUS. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
 import { Operation, ResourceType } from "../../../../engine/core/model/acl.ts";
