@@ -163,7 +163,8 @@ describe.skipIf(WHY_NOT !== null)("a machine with Node.js and npm alone", () => 
 
 describe.skipIf(WHY_NOT !== null)("a machine with Bun alone", () => {
   /** The commands in the README's list that start with `bun`, without their comments. */
-  const [start, millrace, runTests, packLibrary] = blocksOf(readPage("README.md"), "text")[0]!.text
+  const [start, millrace, runTests, packLibrary] = blocksOf(readPage("README.md"), "text")
+    .find(({ text }) => text.startsWith("bun start"))!.text
     .trim().split("\n").map((line) => line.split("#")[0]!.trim().split(" "));
   const EXAMPLE = blocksOf(readPage("README.md"), "ts")[0]!.text;
   const EXAMPLE_OUTPUT = '0 {\n  type: "signed up",\n}\n';

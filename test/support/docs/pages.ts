@@ -44,6 +44,11 @@ export function makeClone(): string {
   return folder;
 }
 
+/** Keeps npm and npx within a folder of `makeClone`. */
+export function npmEnv(folder: string): Record<string, string> {
+  return { npm_config_cache: join(folder, "npm"), npm_config_update_notifier: "false" };
+}
+
 /** Redirects a block to `port`, because the default port may be in use. */
 export function onPort(text: string, port: string): string {
   const address = `--bootstrap-server 127.0.0.1:${port}`;
@@ -57,7 +62,7 @@ export function onPort(text: string, port: string): string {
  * Returns the output of each block, keyed by the block's last line.
  */
 export async function runPage(path: string, folder: string): Promise<ReadonlyMap<string, string>> {
-  const env = { npm_config_cache: join(folder, "npm"), npm_config_update_notifier: "false" };
+  const env = npmEnv(folder);
   const outputs = new Map<string, string>();
   let broker: Program | null = null;
   let port = "";

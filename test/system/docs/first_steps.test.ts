@@ -4,7 +4,7 @@ import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Program, run } from "../../support/programs/process.ts";
 import { freePair } from "../../support/node/machines.ts";
-import { PAGE_TIMEOUT_MS, WHY_NOT, blocksOf, makeClone, readPage, runPage } from "../../support/docs/pages.ts";
+import { PAGE_TIMEOUT_MS, WHY_NOT, blocksOf, makeClone, npmEnv, readPage, runPage } from "../../support/docs/pages.ts";
 
 if (WHY_NOT !== null) console.error(`skipped: the first steps of the docs: ${WHY_NOT} on this machine`);
 
@@ -18,6 +18,17 @@ afterAll(async () => {
   await Program.killAll();
   for (const folder of folders) rmSync(folder, { recursive: true, force: true });
 });
+
+/** Starts each command once the one before it is ready. */
+async function startNodes(lines: readonly string[], cwd: string): Promise<Program[]> {
+  const nodes: Program[] = [];
+  for (const line of lines) {
+    const node = Program.start(line.split(" "), { cwd, env: npmEnv(cwd) });
+    nodes.push(node);
+    await node.waitFor(/^millrace ready/m, PAGE_TIMEOUT_MS);
+  }
+  return nodes;
+}
 
 describe.skipIf(WHY_NOT !== null)("the README", () => {
   test(
@@ -33,12 +44,28 @@ describe.skipIf(WHY_NOT !== null)("the README", () => {
   );
 
   test(
-    "embeds a log",
+    "takes its program from a directory to two processes and a cluster",
     async () => {
-      const cwd = join(newClone(), "program");
-      writeFileSync(join(cwd, "app.ts"), blocksOf(readPage("README.md"), "ts")[0]!.text);
-      const result = await run([process.execPath, "--no-install", "app.ts"], { cwd });
-      expect(result, result.stderr).toMatchObject({ code: 0, stdout: '0 {\n  type: "signed up",\n}\n' });
+      const cwd = newClone();
+      const program = join(cwd, "program/app.mjs");
+      writeFileSync(program, blocksOf(readPage("README.md"), "ts")[0]!.text);
+      const expectRun = async (env: Record<string, string> = {}): Promise<string> => {
+        const result = await run([process.execPath, "--no-install", program], { cwd, env });
+        expect(result.code, result.stderr).toBe(0);
+        return result.stdout;
+      };
+      const events = (count: number): string =>
+        Array.from({ length: count }, (_, offset) => `${offset} {\n  type: "signed up",\n}\n`).join("");
+      expect(await expectRun()).toBe(events(1));
+      expect(await Promise.all([expectRun(), expectRun()])).toContain(events(3));
+
+      const block = blocksOf(readPage("README.md"), "text").find(({ text }) => text.includes("--join"))!.text;
+      const ports = new Map(["9092", "9192", "9292"].map((port) => [port, String(freePair())]));
+      const lines = block.replaceAll(/\b9\d92\b/g, (port) => ports.get(port)!);
+      const nodes = await startNodes(lines.match(/^npm start .*/gm)!, cwd);
+      expect(nodes).toHaveLength(3);
+      expect(await expectRun({ DATABASE: /^DATABASE=(\S+) node app\.mjs$/m.exec(lines)![1]! })).toBe(events(4));
+      for (const node of nodes.reverse()) expect(await node.stop()).toBe(0);
     },
     PAGE_TIMEOUT_MS,
   );
@@ -56,17 +83,11 @@ describe.skipIf(WHY_NOT !== null)("the cluster guide", () => {
       const lines = `npm start -- --port 9092${block.slice("npm start".length)}`.replaceAll(/\b9\d92\b/g, (port) =>
         ports.get(port)!,
       );
-      const env = { npm_config_cache: join(folder, "npm"), npm_config_update_notifier: "false" };
-      const nodes: Program[] = [];
-      for (const line of lines.trim().split("\n")) {
-        const node = Program.start(line.split(" "), { cwd: folder, env });
-        nodes.push(node);
-        await node.waitFor(/^millrace ready/m, PAGE_TIMEOUT_MS);
-      }
+      const nodes = await startNodes(lines.trim().split("\n"), folder);
       expect(nodes).toHaveLength(3);
       const told = await run(["npx", "millrace", "cluster", "--bootstrap-server", `127.0.0.1:${ports.get("9292")}`], {
         cwd: folder,
-        env,
+        env: npmEnv(folder),
       });
       expect(told.stdout.match(/ in service /g)).toHaveLength(3);
       for (const node of nodes.reverse()) expect(await node.stop()).toBe(0);

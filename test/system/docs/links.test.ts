@@ -107,6 +107,11 @@ describe("the manual", () => {
     expect(["README.md", ...guides].reduce((sum, page) => sum + wordCount(page), 0)).toBeLessThanOrEqual(25_000);
   });
 
+  test("has at most 58,000 words outside the internals", () => {
+    const pages = PAGES.filter((page) => /^docs\/(?!internals\/)/.test(page));
+    expect(pages.reduce((sum, page) => sum + wordCount(page), 0)).toBeLessThanOrEqual(58_000);
+  });
+
   test("has the pages and sections that messages and comments name", () => {
     const files = [...["engine", "deploy", "native", "bench"].flatMap(filesUnder), "Dockerfile", "compose.yaml"];
     const mentions = files.filter((file) => !file.includes("node_modules/")).flatMap(mentionsIn);

@@ -216,9 +216,12 @@ test("a clone without a C compiler runs the README's example as printed, and ref
 
   writeFileSync(join(clone, "app.mjs"), EXAMPLE);
   const block = blocksOf(readPage("README.md"), "text").find(({ text }) => text.includes("app.mjs"))!;
-  const [build, node, bun, deno] = block.text.trim().split("\n");
+  const [build, node, twoProcesses] = block.text.trim().split("\n");
+  const [bun, deno] = Array.from(node!.matchAll(/`(.*?)`/g), ([, line]) => line);
   await shell(build!);
-  for (const line of [node, bun, deno]) expect(await shell(line!), line).toMatch(EXAMPLE_OUTPUT);
+  for (const line of [node, `npx ${bun}`, deno]) expect(await shell(line!), line).toMatch(EXAMPLE_OUTPUT);
+  // The process that appends last reads both records.
+  expect(await shell(`${twoProcesses}\nwait $!`)).toMatch(/^1 \{ type: 'signed up' \}$/m);
 
   appendFileSync(join(clone, "engine/embed/index.ts"), "\n");
   for (const line of [node, deno])
