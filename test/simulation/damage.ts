@@ -1,7 +1,7 @@
 /**
  * Simulates a disk that loses or corrupts acknowledged writes. Other replicas must make up for it, so only one broker
  * of a healthy cluster is affected. The broker must handle damage in the range that recovery reads. Below that range,
- * `millrace check` must find it, and the operator follows docs/reference/cluster-failures.md.
+ * `millrace check` must find it, and the operator follows docs/reference/replica-failures.md.
  */
 import type { SimulatedDisk } from "../support/simulated/disk_simulated.ts";
 import { SECTOR_BYTES } from "../support/simulated/disk_simulated_tree.ts";

@@ -97,7 +97,7 @@ export class HistoryGuard {
     const rejected = this.#rejectedAtMs;
     for (const [each, atMs] of rejected) if (nowMs - atMs > REJECTION_MS) rejected.delete(each);
     if (!rejected.has(address)) {
-      logger.warn("a voter has a different history, and is ignored: see docs/reference/cluster-failures.md", {
+      logger.warn("a voter has a different history, and is ignored: see docs/reference/wrong-directories.md", {
         address,
       });
     }
