@@ -15,7 +15,7 @@ import { INTERNAL_TOPICS, REMOTE_METADATA_TOPIC, SCHEMAS_TOPIC, isInternalTopic 
 import { minIsrOf } from "./self_fencing.ts";
 import type { ControllerRole } from "./controller_role.ts";
 import { failureUnitsOf } from "../metadata/plans/failure_domains.ts";
-import { SAFE_REPLICAS } from "../metadata/plans/library_replicas.ts";
+import { SAFE_MIN_ISR, SAFE_REPLICAS } from "../metadata/plans/library_replicas.ts";
 import { serviceCount } from "../metadata/plans/machines.ts";
 
 export interface InternalCopiesOptions {
@@ -27,7 +27,6 @@ export interface InternalCopiesOptions {
 
 const CLUSTER_TOPICS = [...INTERNAL_TOPICS, REMOTE_METADATA_TOPIC, SCHEMAS_TOPIC];
 const CHECK_MS = 500;
-const IN_SYNC_MIN = 2;
 
 /**
  * InternalCopies: replicates a former single node's internal topics as services join, up to three replicas. Once
@@ -116,8 +115,8 @@ function isInSync({ partitions }: TopicImage, replicas: number): boolean {
 /** Raises min.insync.replicas for internal topics that require one replica and have three in sync. */
 function inSyncRecords(image: MetadataImage): MetadataRecord[] {
   return internalTopics(image)
-    .filter((topic) => isInSync(topic, SAFE_REPLICAS) && minIsrOf(image, topic) < IN_SYNC_MIN)
-    .map(({ name }) => configRecord(ConfigResourceType.TOPIC, name, MIN_ISR_CONFIG, String(IN_SYNC_MIN)));
+    .filter((topic) => isInSync(topic, SAFE_REPLICAS) && minIsrOf(image, topic) < SAFE_MIN_ISR)
+    .map(({ name }) => configRecord(ConfigResourceType.TOPIC, name, MIN_ISR_CONFIG, String(SAFE_MIN_ISR)));
 }
 
 /** Returns the target replicas for internal partitions that could have more. */

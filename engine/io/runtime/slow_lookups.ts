@@ -23,5 +23,5 @@ function report(host: string): void {
   if (reported.has(host)) return;
   reported.add(host);
   setTimeout(() => reported.delete(host), REPEAT_MS).unref();
-  logger!.warn("a name lookup gets no response: check the name server", { host, waitedMs: SLOW_MS });
+  logger!.warn("a name lookup gets no answer: check the name server", { host, waitedMs: SLOW_MS });
 }

@@ -20,7 +20,7 @@ test("a record outlives any one of three nodes, and a command's topic keeps Kafk
   await using db = await connect(`kafka://${nodes.all.map(({ port }) => `127.0.0.1:${port}`).join()}`);
   const topic = await db.topic("orders", { partitions: 3 });
   await Promise.all(["a", "b", "c"].map((value, partition) => topic.append({ value }, { partition })));
-  expect(await describe("orders")).toContain("ReplicationFactor: 3");
+  expect(await describe("orders")).toMatch(/ReplicationFactor: 3\b.*min\.insync\.replicas=2/);
   await printed(["topics", "-b", at, "--create", "--topic", "plain"]);
   expect(await describe("plain")).toContain("ReplicationFactor: 1");
 
@@ -37,5 +37,7 @@ test.each([
   const { at, describe } = await cluster(count, properties);
   await using db = await connect(`kafka://${at}`);
   await db.topic("orders");
-  expect(await describe("orders")).toContain(`ReplicationFactor: ${replicas}`);
+  const described = await describe("orders");
+  expect(described).toContain(`ReplicationFactor: ${replicas}`);
+  expect(described).not.toContain("min.insync.replicas=2");
 });

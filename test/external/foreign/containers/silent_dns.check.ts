@@ -40,7 +40,7 @@ test.skipIf(!CAN_RUN)(
     expect(stdout, stderr).toContain(
       "millrace: the lookup of the name silent.test gets no answer: check the name server",
     );
-    expect(stdout).toMatch(/warn +a name lookup gets no response: check the name server host=silent.test/);
+    expect(stdout).toMatch(/warn +a name lookup gets no answer: check the name server host=silent.test/);
   },
   600_000,
 );
