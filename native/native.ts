@@ -232,13 +232,19 @@ export const FADVISE_DONTNEED = 4;
 
 const loaded = new Map<NativeBuild, Native>();
 const failures = new Map<NativeBuild, string>();
+let pinned: NativeBuild | undefined;
+
+/** From now on, `loadNative` gives this thread the portable build by default. */
+export function pinPortableBuild(): void {
+  pinned = "off";
+}
 
 /**
  * The native functions of this process, loaded once per build. Without `choice` the environment's
  * MILLRACE_NATIVE (cc, tcc or off) decides, else the best that works here. A build that was asked for
  * and cannot be had throws ShimUnavailable, saying why.
  */
-export function loadNative(choice: NativeBuild | undefined = choiceOfEnvironment()): Native {
+export function loadNative(choice: NativeBuild | undefined = pinned ?? choiceOfEnvironment()): Native {
   if (choice !== undefined) return load(choice);
   for (const build of ["cc", "tcc"] as const) {
     if (failures.has(build)) continue;

@@ -1,5 +1,6 @@
 /** Both ends of a Worker. Its first message signals that it is ready. */
 import { Worker, parentPort, workerData } from "node:worker_threads";
+import { pinPortableBuild } from "../../../native/native.ts";
 
 export interface RunningWorker<Message> {
   send(message: Message): void;
@@ -36,6 +37,8 @@ export function workerSetup(): unknown {
 
 /** Called in the Worker. Returns a function that sends to the parent. */
 export function listenToParent<Received, Sent>(receive: (message: Received) => void): (message: Sent) => void {
+  // Deno never closes the event loop's descriptors of a Worker that has loaded an addon.
+  if ("Deno" in globalThis) pinPortableBuild();
   const port = parentPort!.on("message", receive);
   port.postMessage(null);
   return (message) => port.postMessage(message);

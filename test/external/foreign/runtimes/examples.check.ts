@@ -122,6 +122,13 @@ test("a closed queue passes the leak checks of deno test", async () => {
   expect(stdout).toContain("8 passed");
 });
 
+test.each(RUNTIMES)("a closed tiered log leaves no descriptor behind on $name", async (runtime) => {
+  // Deno opens /proc only with --allow-all.
+  const command = runtime === DENO ? [DENO.binary, "run", "--allow-all"] : runtime.command;
+  const { stderr, stdout } = await mustRun([...command, "tiered_leaks.mjs", newDir()], { cwd, env: RUNTIME_ENV });
+  expect(stdout + stderr).toBe("0 leaked\n");
+});
+
 test("all runtimes share a directory", async () => {
   const program = join(cwd, "shared_writer.mjs");
   cpSync(join(ROOT, "test/support/connection/shared_writer.mjs"), program);
