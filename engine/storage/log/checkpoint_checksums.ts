@@ -10,6 +10,8 @@ export const CHECKSUM_TOPIC = "#crc";
 /** Kafka reads a partition number as an int32. With this bit set, it also has a fixed width. */
 const TOP_BIT = 2 ** 30;
 const NEWLINE = 0x0a;
+/** Bounds the search for a flipped bit, and keeps a match by chance below one in 4,000. */
+const SEARCHED_BYTES_MAX = 32 * 1024;
 
 /** The lines that one checksum covers, or that follow the last one. */
 export interface CheckedLines {
@@ -45,6 +47,28 @@ export function checkedLines(file: Uint8Array): CheckedLines[] {
     start = next;
   }
   return found;
+}
+
+/** A copy with the one bit flipped that makes the first corrupt lines match their checksum. Null if there is none. */
+export function withBitCorrected(file: Uint8Array): Uint8Array | null {
+  const all = checkedLines(file);
+  const corrupt = all.length === 0 ? { end: file.length } : all.find(({ isIntact }) => !isIntact);
+  if (corrupt === undefined) return null;
+  // The bit may be in the file's header, or in the checksum's own line.
+  const start = "start" in corrupt && corrupt !== all[0] ? corrupt.start : 0;
+  const end = bufferOf(file).indexOf(NEWLINE, corrupt.end) + 1 || file.length;
+  if (end - start > SEARCHED_BYTES_MAX) return null;
+  const header = Buffer.from(start === 0 ? "" : "\n\n");
+  const part = Buffer.concat([header, file.subarray(start, end)]);
+  for (let at = header.length; at < part.length; at++) {
+    const stored = part[at]!;
+    for (let bit = 0; bit < 8; bit++) {
+      part[at] = stored ^ (1 << bit);
+      if (checkedLines(part)[0]?.isIntact === true) return file.with(start + at - header.length, part[at]!);
+    }
+    part[at] = stored;
+  }
+  return null;
 }
 
 function bufferOf(bytes: Uint8Array): Buffer {

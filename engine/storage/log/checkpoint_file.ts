@@ -2,7 +2,7 @@ import type { Offset } from "../../core/model/offsets.ts";
 import { at, formatCheckpointLines, integer, parseCheckpointLines } from "../segment/checkpoint_lines.ts";
 import { malformed, parsed } from "../segment/parsed.ts";
 import type { Parsed } from "../segment/parsed.ts";
-import { CHECKSUM_TOPIC, checkedLines, withChecksum } from "./checkpoint_checksums.ts";
+import { CHECKSUM_TOPIC, checkedLines, withBitCorrected, withChecksum } from "./checkpoint_checksums.ts";
 
 /** Everything below is synced. Every 60 s and on a clean stop. */
 export const RECOVERY_POINT_FILE = "recovery-point-offset-checkpoint";
@@ -144,8 +144,14 @@ export function parseOffsetCheckpoint(bytes: Uint8Array, pageLines?: number): Pa
   return plain === null ? parseWithReasons(bytes, pageLines) : parsed(plain);
 }
 
-/** The entries of a damaged file that a checksum vouches for. The others get `doubtedOffset`, or are left out. */
+/**
+ * The entries of a damaged file that a checksum vouches for, which are all if one bit has flipped. The others get
+ * `doubtedOffset`, or are left out.
+ */
 export function intactEntries(bytes: Uint8Array, pageLines?: number, doubtedOffset?: Offset): OffsetCheckpoint {
+  const corrected = withBitCorrected(bytes);
+  const whole = corrected === null ? null : parseOffsetCheckpoint(corrected, pageLines);
+  if (whole?.ok === true) return whole.value;
   const checkpoint = new OffsetCheckpoint(pageLines);
   for (const { end, isIntact, start } of checkedLines(bytes)) {
     for (const text of new TextDecoder("latin1").decode(bytes.subarray(start, end)).split("\n")) {

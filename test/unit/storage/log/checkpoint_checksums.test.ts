@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import type { Offset } from "../../../../engine/core/model/offsets.ts";
 import { SILENT_LOGGER } from "../../../../engine/io/logger.ts";
-import { CLEANER_FILE, LOG_START_FILE } from "../../../../engine/storage/log/checkpoint_file.ts";
+import { CLEANER_FILE, LOG_START_FILE, parseOffsetCheckpoint } from "../../../../engine/storage/log/checkpoint_file.ts";
 import { DirectoryCheckpoints } from "../../../../engine/storage/log/directory_checkpoints.ts";
 import { readForeignCheckpoint } from "../../../../engine/storage/log/foreign_checkpoints.ts";
 import { withoutChecksums } from "../../../support/checkpoints.ts";
@@ -49,10 +49,25 @@ test.each([false, true])("every flipped bit leaves the right offset or none (wit
   expect(wrong).toEqual([]);
 });
 
-test("a wrong digit costs a single node only that start, and a compacted log stays known as one", async () => {
+test.each([false, true])("no flipped bit brings deleted records back (with peers: %p)", async (hasPeers) => {
+  const { disk, open } = await written(hasPeers);
+  const path = `${DATA}/${LOG_START_FILE}`;
+  const bytes = disk.readAll(path)!.slice();
+  for (let bit = 0; bit < bytes.length * 8; bit++) {
+    disk.install(path, bytes.with(bit >> 3, bytes[bit >> 3]! ^ (1 << (bit & 7))));
+    const own = open();
+    const foreign = readForeignCheckpoint(disk, path);
+    const starts = [0, 1].flatMap((at) => [own.of("t", at).logStartOffset, foreign.get("t", at)]);
+    expect<unknown[]>(starts, `bit ${bit}`).toEqual([100, 100, 7, 7]);
+    await own.writeLogStarts();
+    expect(parseOffsetCheckpoint(disk.readAll(path)!).ok, `bit ${bit}`).toBe(true);
+  }
+});
+
+test("two wrong digits cost a single node only that start, and a compacted log stays known as one", async () => {
   const { disk, open } = await written(false);
   for (const path of [LOG_START_FILE, CLEANER_FILE].map((name) => `${DATA}/${name}`)) {
-    disk.install(path, Buffer.from(Buffer.from(disk.readAll(path)!).toString().replace("t 0 100", "t 0 900")));
+    disk.install(path, Buffer.from(Buffer.from(disk.readAll(path)!).toString().replace("t 0 100", "t 0 990")));
   }
   expect<unknown[]>([0, 1].map((at) => open().of("t", at).logStartOffset)).toEqual([0, 7]);
   expect<unknown>(open().cleanedUpTo("t", 0)).toBe(0);
