@@ -5,6 +5,7 @@ import { plainBatch, sizeOfRecord } from "../../core/model/records.ts";
 import type { RecordInput } from "../../core/model/records.ts";
 import { scans } from "../../io/scans.ts";
 import type { AppendSource } from "../../storage/log/append_result.ts";
+import type { AppendGate } from "../../storage/segment/log_environment.ts";
 import type { SearchKey } from "../keys/index_part.ts";
 import type { KeyIndex } from "../keys/key_index.ts";
 import type { OwnedPartition } from "../owned_partition.ts";
@@ -28,12 +29,17 @@ export function holds(index: KeyIndex, [key, offset]: Condition): boolean | null
   return status && status.location?.offset === offset;
 }
 
+/** Unlike a client, the node may use the room that is kept on a nearly full disk, as far as followers copy into it. */
+function sourceFor({ isExhausted, reason }: AppendGate): AppendSource {
+  return reason === null || isExhausted ? "client" : "coordinator";
+}
+
 /** Resolves when the records are committed. Rejects with KafkaError. */
 export async function appendSteps(
   { lifetime, store }: ExpiryContext,
   { name, partition }: OwnedPartition,
   steps: readonly Step[],
-  source: AppendSource = "client",
+  source: AppendSource = sourceFor(partition.log.retention.gate),
 ): Promise<void> {
   const { maxMessageBytes, segmentBytes } = partition.log.config;
   for (let next = 0; next < steps.length;) {

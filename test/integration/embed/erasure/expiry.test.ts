@@ -1,11 +1,12 @@
 /** An expiry outlasts its own record, and follows its stream to other partitions. */
-import { afterAll, describe, expect, test } from "bun:test";
+import { afterAll, describe, expect, spyOn, test } from "bun:test";
 import { mkdirSync } from "node:fs";
 import { Kafka, logLevel } from "kafkajs";
 import type { Admin } from "kafkajs";
 import { Client } from "../../../../engine/cluster/client/client.ts";
 import { Operation, ResourceType } from "../../../../engine/core/model/acl.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
+import type { TimestampMs } from "../../../../engine/core/model/offsets.ts";
 import {
   QueryKind,
   Role,
@@ -270,6 +271,17 @@ test.each([false, true])(
     ]);
   },
 );
+
+test("a stream expires on a disk that is too full for clients", async () => {
+  await using world = await secured();
+  const { partition, topic } = world;
+  await topic.expire("k", { at: Date.now() + HOUR });
+  const { expiry, gate } = world.broker.store.environment;
+  Object.defineProperty(gate, "reason", { get: () => "full", set: () => {} });
+  expect(partition.log.retention.gate).toBe(gate);
+  using _ = spyOn(expiry, "earliestMs").mockReturnValue((expiry.earliestMs() + 2 * HOUR) as TimestampMs);
+  await until("the erasure", async () => (await valuesOf(topic)).length === 0);
+});
 
 test("ClusterAction alone lets a broker expire a stream's part, and no permission on the topic does", async () => {
   await using world = await secured();
