@@ -17,6 +17,7 @@ import { topicsWithCopies } from "../metadata/configs/tiered_topics.ts";
 import { Catalog } from "./catalog/catalog.ts";
 import { DeletedTopics } from "./deletion/deleted_topics.ts";
 import { DisabledTopics } from "./deletion/disabled_topics.ts";
+import type { PartitionId } from "./catalog/remote_segment.ts";
 import { Downloads } from "./reads/downloads.ts";
 import { EmptyLeaders } from "./empty_leaders.ts";
 import type { EmptyLeaderParts } from "./empty_leaders.ts";
@@ -112,7 +113,9 @@ export class Tier {
     const transfers = objects ? direct : new TransferThread({ setup, logger, fallback: direct });
     const context = (this.#context = new TierContext(host, settings, transfers, logger));
     const catalog = (this.#catalog = new Catalog(context));
-    this.#downloads = new Downloads(context, catalog, permits("remote.log.reader.threads"));
+    this.#downloads = new Downloads(context, catalog, permits("remote.log.reader.threads"), (id) =>
+      this.#reconcile(id),
+    );
     this.#copiers = permits("remote.log.manager.copier.thread.pool.size");
     this.#cleaners = permits("remote.log.manager.copier.thread.pool.size");
     const findLacking = (isStrict: boolean): Promise<string | null> => this.#findLacking(isStrict);
@@ -145,6 +148,11 @@ export class Tier {
   #jobsOf(partition: Partition): ReplicaJobs {
     if (!this.#replicaJobs.has(partition)) this.#replicaJobs.set(partition, this.#newJobs(partition));
     return this.#replicaJobs.get(partition)!;
+  }
+
+  async #reconcile({ index, topic }: PartitionId): Promise<void> {
+    const partition = this.#context.host.partitions.find(topic, index);
+    if (partition !== undefined) await this.#jobsOf(partition).replica.history.reconcile();
   }
 
   #newJobs(partition: Partition): ReplicaJobs {

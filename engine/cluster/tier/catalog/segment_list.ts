@@ -69,6 +69,15 @@ export class SegmentList {
     );
   }
 
+  /** The twin that `find` prefers to this segment, or else the segment. */
+  latestOf(segment: RemoteSegment): RemoteSegment {
+    const { baseOffset, nextOffset } = segment;
+    const same = this.covering(baseOffset).filter(
+      (each) => each.baseOffset === baseOffset && each.nextOffset === nextOffset,
+    );
+    return same.toSorted((one, other) => one.copiedAtMs - other.copiedAtMs).at(-1) ?? segment;
+  }
+
   #finish(segment: RemoteSegment): void {
     this.copying.delete(segment.id);
     const at = this.#countUpTo(segment.baseOffset);

@@ -27,6 +27,9 @@ export interface FoundChunk {
   readonly end: number;
 }
 
+/** Completes the catalog from the store, if this node leads the partition. */
+type Reconcile = (partition: PartitionId) => Promise<void>;
+
 const OUTLINES_MAX = 4096;
 /** Readers retry immediately, so a failed download rejects only after this delay. */
 const FAILED_MS = 1_000;
@@ -38,6 +41,7 @@ export class Downloads {
   readonly failures = new Map<string, ReadFailure>();
   readonly #context: TierContext;
   readonly #catalog: Catalog;
+  readonly #reconcile: Reconcile;
   readonly #chunkPermits: Semaphore;
   /** Limits in-memory downloads, which must not queue behind chunks. */
   #smallPermits: Semaphore | null = null;
@@ -49,7 +53,8 @@ export class Downloads {
   /** When each partition was last read, the oldest first. */
   readonly #readers = new Map<string, number>();
 
-  constructor(context: TierContext, catalog: Catalog, permits: Semaphore) {
+  constructor(context: TierContext, catalog: Catalog, permits: Semaphore, reconcile: Reconcile) {
+    this.#reconcile = reconcile;
     this.#catalog = catalog;
     this.#context = context;
     this.cache = new ChunkCache(context);
@@ -187,8 +192,11 @@ export class Downloads {
       await loading;
     } catch (error) {
       if (!(error instanceof ObjectStoreError) || !error.isMissing) throw error;
-      const list = await this.#catalog.refresh(partition);
-      if (list.isFinished(segment) || !list.hasTwin(segment)) throw error;
+      const isReplaced = (): boolean => this.#catalog.listOf(partition).latestOf(segment).id !== segment.id;
+      await this.#catalog.refresh(partition);
+      // A restored catalog may be older than the purge.
+      if (!isReplaced()) await this.#reconcile(partition);
+      if (!isReplaced()) throw error;
     }
   }
 

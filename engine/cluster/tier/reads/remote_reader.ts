@@ -273,7 +273,7 @@ export class RemoteReader implements RemotePart {
   async #searchSegment({ segment }: AgreedSegment, bounds: TimeBounds): Promise<TimestampHit | null> {
     const downloads = this.#downloads;
     const { id } = this.#replica;
-    const outline = await whenThere(() => downloads.outline(id, segment));
+    const outline = await whenThere(() => downloads.outline(id, this.#parts.catalog.listOf(id).latestOf(segment)));
     const index = await downloads.get(outline.keys.indexes, outline.places.timestamp);
     const entry = findTimeEntry(index, Math.floor(index.length / TIME_ENTRY_BYTES), bounds.timestamp);
     // An entry names the last offset of a batch, whose first record may be the one that is wanted.

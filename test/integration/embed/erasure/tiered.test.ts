@@ -1,10 +1,11 @@
 /** Erased bytes leave a folder store and the chunk caches. */
 import { expect, test } from "bun:test";
-import { mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { connect } from "../../../../engine/embed/index.ts";
-import type { ConnectionTopic } from "../../../../engine/embed/index.ts";
+import { connect, openDatabase } from "../../../../engine/embed/index.ts";
+import type { ConnectionTopic, Topic } from "../../../../engine/embed/index.ts";
+import { command, newPaths } from "../../../support/backup/world.ts";
 import { printed } from "../../../support/cli/harness.ts";
 import { valuesOf } from "../../../support/connection/erasure_contract.ts";
 import { filesWith } from "../../../support/connection/holders.ts";
@@ -13,6 +14,7 @@ import { until } from "../../../support/programs/until.ts";
 
 const SECRET = "forget-me";
 const TIMEOUT_MS = 90_000;
+const newPath = newPaths();
 
 async function tieredTopic(brokers: number, config: Record<string, string> = {}) {
   const stack = new AsyncDisposableStack();
@@ -42,7 +44,11 @@ async function tieredTopic(brokers: number, config: Record<string, string> = {})
 }
 
 /** Each batch fills a segment. Resolves to the values of the other keys. */
-async function fill(topic: ConnectionTopic<unknown>, count: number, secretsAt: readonly number[]): Promise<string[]> {
+async function fill(
+  topic: Topic<unknown> | ConnectionTopic<unknown>,
+  count: number,
+  secretsAt: readonly number[],
+): Promise<string[]> {
   const values = Array.from({ length: count }, (_, at) => `kept ${at} `.padEnd(1_200, "."));
   for (const [at, value] of values.entries()) {
     const secrets = secretsAt.includes(at) ? [{ key: SECRET, value: `${SECRET} ${at}` }] : [];
@@ -188,3 +194,30 @@ test(
   },
   TIMEOUT_MS,
 );
+
+test("the first read of a backup from before the purge finds the copy that has replaced its own", async () => {
+  const dir = newPath();
+  const store = newPath();
+  const backups = newPath();
+  const restored = newPath();
+  mkdirSync(store);
+  const properties = { "remote.log.storage.system.enable": "true", "rsm.config.storage.root": store };
+  const config = { "remote.storage.enable": "true", "internal.segment.bytes": "2000", "local.retention.bytes": "1" };
+  await using db = await openDatabase(dir, {
+    properties: { ...properties, "remote.log.manager.task.interval.ms": "100" },
+  });
+  const topic = await db.topic<unknown>("t", { config: { ...config, "file.delete.delay.ms": "0" } });
+  const values = await fill(topic, 2, [0]);
+  await until("the key is remote only", () => !filesWith(dir, SECRET).some((name) => name.endsWith(".log")));
+  await command("backup", dir, backups);
+  await topic.erase(SECRET);
+  expect((await topic.purge()).left).toEqual([]);
+  await db.close();
+  await command("restore", backups, restored);
+
+  const errors: string[] = [];
+  const logger = { debug() {}, info() {}, warn() {}, error: (message: string) => void errors.push(message) };
+  await using copy = await openDatabase(restored, { logger, properties });
+  expect(await valuesOf(await copy.topic<unknown>("t"))).toEqual(values);
+  expect(errors).toEqual([]);
+});
