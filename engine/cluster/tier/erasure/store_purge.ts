@@ -1,3 +1,4 @@
+import type { Uuid } from "../../../core/base/uuid.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
 import type { Erasures } from "../../../storage/erasure/erasures.ts";
@@ -40,6 +41,7 @@ export class StorePurge implements RemotePurge {
   /** Null on a follower. */
   readonly #leaderEpoch: number | null;
   readonly #uploader: Uploader;
+  readonly #storedIds = new Set<Uuid>();
   /** One copy that cannot be rewritten does not hold up the others. */
   #failure: KafkaError | null = null;
 
@@ -109,6 +111,7 @@ export class StorePurge implements RemotePurge {
       if (!isDone) await replica.confirmLeader();
     }
     await this.#attempt(() => this.#deleteUnfinished(survey.list, isSuspect));
+    await this.#attempt(() => this.#requireNoLateCopy(suspects, isSuspect));
     await this.#purgeUnlisted(survey, erasures, isSuspect);
   }
 
@@ -125,6 +128,7 @@ export class StorePurge implements RemotePurge {
       const isPresent = (each: RemoteSegment): boolean => !absent.has(each.id);
       const isSpare = !isPresent(segment) && list.copiedUpTo(segment.baseOffset, view, isPresent) >= segment.nextOffset;
       const store = async (copy: NewCopy): Promise<void> => {
+        this.#storedIds.add(copy.segment.id);
         this.rewrittenBytes += (await storeCopy(context, catalog, this.#uploader, copy)).sizeBytes;
       };
       if (isSpare || (await this.#sift(segment, erasures, deletedBelow, store))) obsolete.push(segment);
@@ -146,6 +150,14 @@ export class StorePurge implements RemotePurge {
     throw left(
       `node ${first.brokerId} has an unfinished copy of offset ${first.baseOffset}, which goes once it is stale`,
     );
+  }
+
+  /** A deposed leader may have begun or finished a copy since `seen` were listed. The next purge rewrites it. */
+  async #requireNoLateCopy(seen: readonly RemoteSegment[], isSuspect: IsSuspect): Promise<void> {
+    const known = new Set([...this.#storedIds, ...seen.map(({ id }) => id)]);
+    const { all } = await this.#parts.catalog.refresh(this.#replica.id);
+    const late = all.find((each) => !known.has(each.id) && isSuspect(each));
+    if (late !== undefined) throw left(`node ${late.brokerId} has copied offset ${late.baseOffset} during the purge`);
   }
 
   /** Those that a recovery may still want are the operator's to delete. */

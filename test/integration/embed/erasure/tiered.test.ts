@@ -1,8 +1,12 @@
 /** Erased bytes leave a folder store and the chunk caches. */
-import { expect, test } from "bun:test";
-import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { expect, spyOn, test } from "bun:test";
+import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Catalog } from "../../../../engine/cluster/tier/catalog/catalog.ts";
+import { SegmentState } from "../../../../engine/cluster/tier/catalog/remote_segment.ts";
+import { keysOf } from "../../../../engine/cluster/tier/objects/object_layout.ts";
+import { SystemRandom } from "../../../../engine/io/random.ts";
 import { connect, openDatabase } from "../../../../engine/embed/index.ts";
 import type { ConnectionTopic, Topic } from "../../../../engine/embed/index.ts";
 import { command, newPaths } from "../../../support/backup/world.ts";
@@ -194,6 +198,28 @@ test(
   },
   TIMEOUT_MS,
 );
+
+test("a copy that a deposed leader finishes during the purge is not overlooked", async () => {
+  await using place = await tieredTopic(1);
+  const { copies, holders, store, topic } = place;
+  const values = await fill(topic, 2, [0]);
+  await until("the key is remote only", () => copies().length === 1 && !holders().some(isLocal));
+  await topic.erase(SECRET);
+  using publish = spyOn(Catalog.prototype, "publish");
+  publish.mockImplementationOnce(async function (this: Catalog, partition, events) {
+    publish.mockRestore();
+    const first = this.listOf(partition).finished[0]!;
+    const segment = { ...first, id: new SystemRandom().uuid() };
+    for (const kind of ["log", "indexes", "manifest"] as const) {
+      copyFileSync(join(store, keysOf("", partition, first)[kind]), join(store, keysOf("", partition, segment)[kind]));
+    }
+    const finished = { kind: "updated", id: segment.id, state: SegmentState.COPY_FINISHED } as const;
+    return this.publish(partition, [{ kind: "added", segment }, finished, ...events]);
+  });
+  await until("a complete purge", async () => (await topic.purge()).left.length === 0);
+  expect(holders()).toEqual([]);
+  expect(await valuesOf(topic)).toEqual(values);
+});
 
 test("the first read of a backup from before the purge finds the copy that has replaced its own", async () => {
   const dir = newPath();
