@@ -3,6 +3,7 @@ import { join } from "node:path";
 
 const SUITES: Readonly<Record<string, string>> = {
   release: "everything that the manual shows: raw data, tables and charts",
+  headline: "millrace bench headline, which gives the README its figure",
   zones: "clusters with a round trip or on cloud volumes, under Java and librdkafka clients, beside Kafka",
   clients: "Kafka's perf tests and rdkafka_performance on loopback, beside Kafka",
   reads: "broker CPU time for many consumers, transactions, compaction, share groups and cold reads, beside Kafka",

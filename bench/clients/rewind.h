@@ -1,5 +1,5 @@
 /*
- * Makes rdkafka_performance -C read for a fixed time: each partition starts again at its end. A topic that lasts so
+ * Makes rdkafka_performance -C read for $READ_SECONDS: each partition starts again at its end. A topic that lasts so
  * long would take over 10 GB for each broker and round. The compiler includes this before the example's source.
  */
 #define _GNU_SOURCE
@@ -9,7 +9,7 @@
 
 #include "rd.h"
 
-enum { READ_MICROSECONDS = 5000000, PARTITIONS_MAX = 64 };
+enum { PARTITIONS_MAX = 64 };
 
 typedef void consume_function(rd_kafka_message_t *message, void *opaque);
 
@@ -31,10 +31,13 @@ static void consume_and_rewind(rd_kafka_message_t *message, void *handle) {
 }
 
 static int consume_until_due(rd_kafka_t *handle, rd_kafka_queue_t *queue, int wait_ms, consume_function *consume) {
+  /* A tenth of a second more, because the example's clock starts a little later. */
+  static rd_ts_t read_microseconds;
+  if (read_microseconds == 0) read_microseconds = atof(getenv("READ_SECONDS")) * 1e6 + 1e5;
   example_consume = consume;
   int count = rd_kafka_consume_callback_queue(queue, wait_ms, consume_and_rewind, handle);
   /* The example then leaves its loop and prints its totals. */
-  if (first_record_at != 0 && rd_clock() - first_record_at >= READ_MICROSECONDS) raise(SIGINT);
+  if (first_record_at != 0 && rd_clock() - first_record_at >= read_microseconds) raise(SIGINT);
   return count;
 }
 

@@ -6,6 +6,10 @@ import { ratioOf } from "../pairs.ts";
 export interface Sample {
   /** What the client printed. */
   readonly value: number;
+  /** The time that this result covers. */
+  readonly seconds: number;
+  /** The brokers' JIT compiler threads, in percent of one core. */
+  readonly jitPercent: number;
   /** CPU time of all brokers while the client ran. */
   readonly cpuSecondsPerGib: number;
   /** The same for their main threads, which in Millrace run the event loop. */
@@ -15,6 +19,8 @@ export interface Sample {
 export interface SideSamples {
   readonly name: string;
   readonly peer: string | null;
+  /** Whether its JIT compilers were nearly idle at the end of the warm-up. */
+  readonly isWarm: boolean;
   /** One sample per round. */
   readonly samples: readonly Sample[];
 }
@@ -32,6 +38,10 @@ const HEAD = ["", "result", "ratio", "broker CPU, s/GiB", "CPU ratio", "event lo
 
 export function medianOf({ samples }: SideSamples, figure: keyof Sample): number {
   return median(samples.map((sample) => sample[figure]));
+}
+
+export function isColdKafka({ isWarm, name }: SideSamples): boolean {
+  return name === SIDE_NAMES.kafka && isWarm === false;
 }
 
 /** Medians, and their ratios to the peer's. */
@@ -61,7 +71,7 @@ export function clientsTable(rows: readonly ClientRow[]): string {
             : ` (95%: ${result.low.toFixed(2)} to ${result.high.toFixed(2)})`;
         const movesData = unit === "MB/s";
         return [
-          side.name,
+          isColdKafka(side) ? `${side.name}, NOT WARM` : side.name,
           `${shortNumber(medianOf(side, "value"))} ${unit}`,
           result === null ? "" : times(result.median) + interval,
           movesData ? medianOf(side, "cpuSecondsPerGib").toFixed(2) : "",

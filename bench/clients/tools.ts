@@ -5,7 +5,6 @@ import { cacheDir } from "../load/native_build.ts";
 import { certificatePath } from "../../test/support/certificates.ts";
 
 export const RECORD_BYTES = 1024;
-const END_TO_END_RECORDS = 5_000;
 const PAYLOADS = 1_000;
 const MB_PER_RECORD = RECORD_BYTES / 1e6;
 
@@ -14,11 +13,13 @@ export interface Job {
   readonly topic: string;
   readonly partitions: number;
   readonly records: number;
+  /** For a tool that runs for a fixed time. */
+  readonly seconds: number;
 }
 
 export interface ClientTool {
   readonly name: string;
-  /** Tools of one family share a topic and run in list order. */
+  /** Tools of one family use the same client and listener. */
   readonly family: string;
   readonly title: string;
   readonly unit: "MB/s" | "ms";
@@ -109,7 +110,13 @@ export function clientTools({ jars, payloads, rdkafka }: Installed): ClientTool[
       title: "kafka-consumer-perf-test",
       isConsumer: true,
       pattern: /, ([\d.]+)\s*$/gm, // without the rebalance
-      command: (job) => [...java("ConsumerPerformance"), ...javaJob(job)],
+      command: (job) => [
+        ...java("ConsumerPerformance").with(-1, join(import.meta.dir, "RewindingConsumer.java")),
+        ...javaJob(job),
+        // A fetch at the end of a partition would delay the rewind by the default of 500 ms.
+        "--command-property",
+        "fetch.max.wait.ms=1",
+      ],
     },
     {
       name: "java-latency",
@@ -118,11 +125,11 @@ export function clientTools({ jars, payloads, rdkafka }: Installed): ClientTool[
       unit: "ms",
       scale: 1,
       pattern: /Avg latency: ([\d.]+) ms/g,
-      command: ({ servers, topic }) => [
+      command: ({ records, servers, topic }) => [
         ...java("EndToEndLatency"),
         servers,
         topic,
-        String(END_TO_END_RECORDS),
+        String(records),
         "all",
         String(RECORD_BYTES),
       ],
@@ -150,6 +157,8 @@ export function clientTools({ jars, payloads, rdkafka }: Installed): ClientTool[
       isConsumer: true,
       recordsPattern: /(\d+) messages \(\d+ bytes\) consumed/g,
       command: (job) => [
+        "env",
+        `READ_SECONDS=${job.seconds}`,
         ...rdkafkaJob(job),
         "-C",
         "-o",
@@ -167,12 +176,14 @@ export function clientTools({ jars, payloads, rdkafka }: Installed): ClientTool[
   return tools.filter(({ family }) => family !== "rdkafka" || rdkafka !== null);
 }
 
+export function producerOf(tools: readonly ClientTool[], consumer: ClientTool): ClientTool {
+  return tools.find(({ family }) => family === consumer.family)!;
+}
+
 /** The named tools, and the producers that their consumers need. Without names, all. */
 export function chooseTools(tools: readonly ClientTool[], names: readonly string[]): ClientTool[] {
   const named = tools.filter(({ name }) => names.length === 0 || names.includes(name));
-  const producers = named.flatMap((tool) =>
-    tool.isConsumer === true ? tools.find(({ family }) => family === tool.family)! : [],
-  );
+  const producers = named.flatMap((tool) => (tool.isConsumer === true ? producerOf(tools, tool) : []));
   return tools.filter((tool) => named.includes(tool) || producers.includes(tool));
 }
 

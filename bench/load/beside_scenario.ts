@@ -17,7 +17,7 @@ import { median } from "../../engine/tools/bench/statistics.ts";
 import { RESAMPLES } from "../pairs.ts";
 import { bootstrapMedian } from "../../engine/tools/bench/statistics.ts";
 import type { Target } from "./targets.ts";
-import { warm } from "./warming.ts";
+import { warm } from "../../engine/tools/bench/jit_warm_up.ts";
 import { inRounds } from "../pairs.ts";
 
 const BATCH_BYTES = 2 ** 20;

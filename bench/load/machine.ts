@@ -1,10 +1,12 @@
 /** Facts about this machine and its processes, read from /proc, and the touching of memory before a slice. */
-import { ftruncateSync, openSync, readFileSync, readSync, readdirSync, rmSync } from "node:fs";
+import { ftruncateSync, openSync, readFileSync, readSync, rmSync } from "node:fs";
 import { cpus, tmpdir } from "node:os";
 import { join } from "node:path";
 import { conditionsText } from "../../engine/tools/bench/conditions_text.ts";
 import { machineConditions } from "../../engine/tools/bench/machine_conditions.ts";
 import type { MachineConditions } from "../../engine/tools/bench/machine_conditions.ts";
+import { taskTime } from "../../engine/tools/bench/thread_times.ts";
+import { currentRevision } from "../release/revision.ts";
 import { buildProgram, compilerVersion } from "./native_build.ts";
 
 /** Touched before each slice that writes: more than a slice keeps in the page cache. */
@@ -26,28 +28,6 @@ function field(text: string, name: string): number {
 export function processMemory(pid: number): ProcessMemory {
   const status = readFileSync(`/proc/${pid}/status`, "latin1");
   return { residentMib: field(status, "VmRSS") / 1024, anonymousMib: field(status, "RssAnon") / 1024 };
-}
-
-const TICK_MS = 10;
-
-/** Of the process or thread that has this folder in /proc: its user and system time so far. */
-export function taskTime(folder: string): { readonly name: string; readonly ms: number } {
-  const [, name, rest] = /\((.*)\) (.*)/s.exec(readFileSync(`${folder}/stat`, "latin1"))!;
-  const fields = rest!.split(" ");
-  return { name: name!, ms: (Number(fields[11]) + Number(fields[12])) * TICK_MS };
-}
-
-/** By thread ID: the threads of a process that are running now. */
-export function threadTimes(pid: number): Map<string, ReturnType<typeof taskTime>> {
-  const times = new Map<string, ReturnType<typeof taskTime>>();
-  for (const id of readdirSync(`/proc/${pid}/task`)) {
-    try {
-      times.set(id, taskTime(`/proc/${pid}/task/${id}`));
-    } catch {
-      // The thread has exited since the listing.
-    }
-  }
-  return times;
 }
 
 /** Of all threads of a process so far. */
@@ -105,10 +85,6 @@ export interface MachineFacts {
 }
 
 export function machineFacts(): MachineFacts {
-  const revision = Bun.spawnSync(["git", "describe", "--always"], { cwd: import.meta.dir });
-  // A measurement writes its results and the manual, which change nothing that is measured.
-  const sources = [":/", ":/!bench/results", ":/!docs", ":/!README.md"];
-  const changes = Bun.spawnSync(["git", "status", "--porcelain", "--", ...sources], { cwd: import.meta.dir });
   return {
     processor: cpus()[0]?.model ?? "unknown",
     processors: cpus().length,
@@ -116,7 +92,7 @@ export function machineFacts(): MachineFacts {
     kernel: readFileSync("/proc/sys/kernel/osrelease", "latin1").trim(),
     bun: Bun.version,
     compiler: compilerVersion(),
-    revision: revision.success ? revision.stdout.toString().trim() + (changes.stdout.length > 0 ? "-dirty" : "") : "unknown",
+    revision: currentRevision(),
     date: new Date().toISOString(),
     conditions: machineConditions(),
   };

@@ -14,7 +14,7 @@ import type { FloorSpec, NetworkScenario } from "./scenarios.ts";
 import { newDir, removeDir, startBunFloor, startFloor, startKafka, startMillrace, type Target } from "./targets.ts";
 import { SCENARIO_WARMUP_MS } from "./broker_pool.ts";
 import type { BrokerPool } from "./broker_pool.ts";
-import { warm } from "./warming.ts";
+import { warm } from "../../engine/tools/bench/jit_warm_up.ts";
 import { inRounds } from "../pairs.ts";
 
 export interface RunOptions {

@@ -1,6 +1,8 @@
 /** Drives Reads.java, and checks what its consumers received. */
+import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { jvmDriver } from "../jvm/driver.ts";
+import { JavaDriver } from "../../engine/tools/bench/java_driver.ts";
+import { openWorkspace } from "../../engine/tools/bench/workspace.ts";
 import type { Settings } from "./rows.ts";
 
 /** Longer than the waits in Reads.java, whose errors say more. */
@@ -30,9 +32,20 @@ export interface Heard {
 export type Clients = (verb: "fill" | "open" | "read" | "close", port: number, settings?: Settings) => Promise<string>;
 
 export function javaClients(libs: string): Clients {
-  const ask = jvmDriver({ source: join(import.meta.dir, "Reads.java"), libs, heapGib: 2, replyMsMax: REPLY_MS_MAX });
+  const names = readdirSync(import.meta.dir).filter((name) => name.endsWith(".java"));
+  const sources = Object.fromEntries(
+    names.map((name) => [`reads/${name}`, readFileSync(join(import.meta.dir, name), "utf8")]),
+  );
+  const driver = new JavaDriver({
+    host: openWorkspace(),
+    main: "reads/Reads.java",
+    sources,
+    libs,
+    heapGib: 2,
+    replyMsMax: REPLY_MS_MAX,
+  });
   return (verb, port, settings = {}) =>
-    ask(verb, `bootstrap.servers=127.0.0.1:${port}`, ...Object.entries(settings).map((pair) => pair.join("=")));
+    driver.ask(verb, `bootstrap.servers=127.0.0.1:${port}`, ...Object.entries(settings).map((pair) => pair.join("=")));
 }
 
 /** Throws unless every group received what was expected. */

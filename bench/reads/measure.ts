@@ -3,7 +3,7 @@ import { SIDE_NAMES } from "../clients/table.ts";
 import { createTopic, deleteTopic } from "../load/admin.ts";
 import { evictPartition } from "../load/evict.ts";
 import { loopCpuSeconds, processCpuSeconds } from "../load/machine.ts";
-import { COMPILING_SHARE_MAX, compiledMsBetween, compilerTimes } from "../load/warming.ts";
+import { COMPILING_SHARE_MAX, compiledMsBetween, compilerTimes } from "../../engine/tools/bench/jit_warm_up.ts";
 import { inRounds } from "../pairs.ts";
 import { verify } from "./clients.ts";
 import type { Clients, Heard, Tally } from "./clients.ts";

@@ -1,17 +1,35 @@
 /** The README's summary of the runs with real clients: the headline, the losses, and a chart with both. */
+import { mountText } from "../../engine/tools/bench/disk_facts.ts";
+import { headlineSentence } from "../../engine/tools/bench/headline_report.ts";
+import type { HeadlineReport } from "../../engine/tools/bench/headline_report.ts";
 import { opening, plotFile, text } from "../../engine/tools/bench/plot.ts";
+import { shortNumber } from "../../engine/tools/shell/units.ts";
 import type { ClientRow } from "../clients/table.ts";
+import type { RowResult } from "../zones/report.ts";
 import { clientRatio } from "./client_tables.ts";
+import { VOLUME_ROWS, isJudgedByLatency, volumeRatio } from "./volume_table.ts";
 import { ZONE_ROWS, isLatencyRow, ratioToKafka } from "./zone_tables.ts";
-import type { Zones } from "./zone_tables.ts";
+
+/** A stored one has its ratio and its disk, because a run with a warning is not stored. */
+export type Headline = Pick<HeadlineReport, "ratio" | "disk" | "kafkaVersion">;
+
+export interface OtherRows {
+  readonly zones: readonly RowResult[];
+  readonly clients: readonly ClientRow[];
+  readonly volumes: readonly RowResult[];
+}
 
 export interface Comparison {
   readonly place: string;
   readonly load: string;
+  readonly isLatency: boolean;
   /** Above 1 Millrace is better: its throughput over Kafka's, or Kafka's latency over its own. */
   readonly factor: number;
 }
 
+/** The row of `zones` with the headline's load. The chart shows the headline's own figure in its place. */
+const HEADLINE_ROW = "defaults@2";
+const VOLUMES = "simulated cloud volumes";
 export const HEADLINE_CHART = "kafka.svg";
 /** A smaller deficit is within the difference between two runs. */
 const LOSS_BELOW = 0.95;
@@ -27,42 +45,69 @@ const CLIENT_LOADS: Readonly<Record<string, string>> = {
   "kafka-producer-perf-test, zstd": "a zstd producer",
 };
 
-/** The first is the headline. */
-export function comparisons(zones: Zones, clients: readonly ClientRow[]): Comparison[] {
-  const ofZones = zones.rows.map((row) => {
-    const { median } = ratioToKafka(row);
-    return { place: "three nodes", load: ZONE_ROWS[row.title]!, factor: isLatencyRow(row) ? 1 / median : median };
-  });
-  const ofClients = clients.map((row) => {
-    const { median } = clientRatio(row, "value");
-    const place = row.nodes === 1 ? "one node" : "three nodes without a delay";
-    return { place, load: CLIENT_LOADS[row.title]!, factor: row.unit === "ms" ? 1 / median : median };
-  });
-  return [...ofZones, ...ofClients];
+function comparison(place: string, load: string, ratio: number, isLatency: boolean): Comparison {
+  return { place, load, isLatency, factor: isLatency ? 1 / ratio : ratio };
 }
 
-export function headlineText(all: readonly Comparison[], kafkaVersion: string, results: string): string {
-  const losses = Map.groupBy(
-    all.filter(({ factor }) => factor < LOSS_BELOW),
-    ({ place }) => place,
-  );
-  const list = new Intl.ListFormat("en");
-  const lost = Array.from(losses, ([place, own]) => `on ${place} with ${list.format(own.map(({ load }) => load))}`);
+/** The first is the headline. */
+export function comparisons({ ratio }: Headline, { clients, volumes, zones }: OtherRows): Comparison[] {
+  const ofZones = zones
+    .filter(({ title }) => title !== HEADLINE_ROW)
+    .map((row) => comparison("three nodes", ZONE_ROWS[row.title]!, ratioToKafka(row).median, isLatencyRow(row)));
+  const ofClients = clients.map((row) => {
+    const place = row.nodes === 1 ? "one node" : "three nodes without a delay";
+    return comparison(place, CLIENT_LOADS[row.title]!, clientRatio(row, "value").median, row.unit === "ms");
+  });
+  const ofVolumes = volumes.map((row) => {
+    const load = VOLUME_ROWS[row.title]!.replace("p50 and p99", "p99");
+    return comparison(VOLUMES, load, volumeRatio(row).median, isJudgedByLatency(row));
+  });
   return [
-    "On three nodes with a 2 ms round trip, a default Java producer gets " +
-      `**${all[0]!.factor.toFixed(1)} times the throughput of Apache Kafka ${kafkaVersion}**,`,
-    "although only Millrace fsyncs.",
-    ...(lost.length === 0 ? [] : [`Millrace loses ${lost.join("; ")}.`]),
+    comparison("three nodes", ZONE_ROWS[HEADLINE_ROW]!, ratio!.median, false),
+    ...ofZones,
+    ...ofClients,
+    ...ofVolumes,
+  ];
+}
+
+/** The README has room for about 75 words, so the losses are only counted. The chart names each. */
+export function headlineText(all: readonly Comparison[], headline: Headline, results: string): string {
+  const onVolumes = all.filter(({ place }) => place === VOLUMES);
+  const onDisk = all.filter(({ place }) => place !== VOLUMES);
+  const lost = (own: readonly Comparison[]): string =>
+    `${own.filter(({ factor }) => factor < LOSS_BELOW).length} of ${own.length}`;
+  return [
+    headlineSentence(all[0]!.factor, headline.kafkaVersion, "**"),
+    `On the local disk (${diskText(headline)}), Millrace loses ${lost(onDisk)} comparisons.`,
+    ...(onVolumes.length === 0 ? [] : [`On ${VOLUMES} it loses ${lost(onVolumes)}, with ${rangesText(onVolumes)}.`]),
     `\n![Millrace relative to Kafka](${results}${HEADLINE_CHART})`,
   ].join("\n");
+}
+
+function diskText({ disk }: Headline): string {
+  const { fsyncP50Ms, megabytesPerSecond } = disk!;
+  return `${mountText(disk!)}, ${twoDigits(fsyncP50Ms)} ms per fsync, ${shortNumber(megabytesPerSecond)} MB/s`;
+}
+
+function rangesText(own: readonly Comparison[]): string {
+  const rates = own.flatMap(({ factor, isLatency }) => (isLatency ? [] : factor));
+  const latencies = own.flatMap(({ factor, isLatency }) => (isLatency ? 1 / factor : []));
+  const range = `${twoDigits(Math.min(...rates))} to ${twoDigits(Math.max(...rates))} times Kafka's throughput`;
+  return latencies.length === 0 ? range : `${range} and up to ${twoDigits(Math.max(...latencies))} times its p99`;
+}
+
+function twoDigits(value: number): string {
+  return String(Number(value.toPrecision(2)));
 }
 
 const [WIDTH, LEFT, RIGHT, TOP, ROW, GROUP] = [640, 280, 44, 62, 20, 26];
 
 /** A bar for each load, from Kafka's line to the right for a win and to the left for a loss. */
-export function headlineChart(all: readonly Comparison[], kafkaVersion: string): string {
+export function headlineChart(all: readonly Comparison[], headline: Headline): string {
   const factors = all.map(({ factor }) => factor);
-  const [low, high] = [Math.min(0.5, ...factors), Math.max(2, ...factors)];
+  // The longest loss needs room for its figure.
+  const low = 0.65 * Math.min(0.75, ...factors);
+  const high = Math.max(2, ...factors);
   const xOf = (factor: number): number =>
     LEFT + (Math.log(factor / low) / Math.log(high / low)) * (WIDTH - LEFT - RIGHT);
   const content: string[] = [];
@@ -88,7 +133,7 @@ export function headlineChart(all: readonly Comparison[], kafkaVersion: string):
     `<line x1="${x}" x2="${x}" y1="${TOP}" y2="${y}" class="axis"/>`,
     text(xOf(1), TOP - 6, "Kafka", "middle"),
   );
-  const title = `Millrace with fsync, relative to Apache Kafka ${kafkaVersion} without`;
+  const title = `Millrace with fsync, relative to Apache Kafka ${headline.kafkaVersion} without`;
   const about = "Real clients on two shared cores; further right is better; log scale";
   return plotFile(`${opening(title, about, y + 4, WIDTH)}${content.join("")}</svg>`);
 }

@@ -69,16 +69,28 @@ export const SINGLE_NODE: PlannedMeasurement = {
   ],
 };
 
+/**
+ * It ends once Kafka is warm and enough pairs are quiet, so the higher limit only gives a slow CPU the time to get there.
+ * It has no section of its own, because the README's summary draws on several measurements.
+ */
+export const HEADLINE: PlannedMeasurement = {
+  name: "headline",
+  minutes: 15,
+  command: ["headline", "--minutes", "25"],
+  sections: [],
+};
+
 export const PLAN: readonly PlannedMeasurement[] = [
+  HEADLINE,
   plan("zones", 26, ZONES, KAFKA, zonesTable),
-  plan("volumes", 30, VOLUMES, DETAILS, volumesTable),
-  plan("clients", 14, "clients --nodes 1 --records 500000 --rounds 6", KAFKA, clientsText),
-  plan("reads", 10, "reads --vs kafka --pairs 3", KAFKA, readsTable),
+  plan("volumes", 39, VOLUMES, DETAILS, volumesTable),
+  plan("clients", 55, "clients --nodes 1 --seconds 10 --rounds 6", KAFKA, clientsText),
+  plan("reads", 13, "reads --vs kafka --pairs 3 --warm-seconds 60", KAFKA, readsTable),
   SINGLE_NODE,
   plan("failures", 22, "sick --vs kafka", "docs/performance/failures.md", failuresTable),
   plan("brokers", 25, LIMITED, DETAILS, zonesTable),
   plan("threads", 3, "threads", DETAILS),
-  plan("nodes", 2, "nodes restart catch-up partitions --vs kafka", DETAILS),
+  plan("nodes", 3, "nodes restart catch-up partitions --vs kafka", DETAILS),
   plan("overload", 2, "overload --vs kafka --steady 4,40 --seconds 10", DETAILS),
   plan("generator", 1, "generator", DETAILS),
   plan("scaling", 2, "scaling", COSTS, operationsTable),
@@ -92,14 +104,14 @@ export const PLAN: readonly PlannedMeasurement[] = [
   plan("start", 2, "scaling start --sides millrace,kafka", COSTS, largeClusterTable),
   plan("database", 18, "database --rounds 3", EMBEDDED),
   plan("connect", 8, "connect", "docs/performance/connections.md"),
-  plan("queue", 5, "queue", "docs/performance/queues.md"),
-  plan("streams", 6, "streams", STREAMS),
-  plan("erasure", 4, "erasure", STREAMS),
+  plan("queue", 7, "queue", "docs/performance/queues.md"),
+  plan("streams", 7, "streams", STREAMS),
+  plan("erasure", 3, "erasure", STREAMS),
   plan("runtimes", 6, "runtimes", EMBEDDED),
   plan("registry", 3, "registry", "docs/performance/schema-registry.md"),
   plan("zookeeper", 3, "zookeeper", "docs/performance/zookeeper.md"),
   plan("tiered", 10, "tiered", "docs/performance/tiered-storage.md"),
-  plan("security", 4, "security --vs-kafka --rounds 6", "docs/performance/security.md"),
+  plan("security", 7, "security --vs-kafka --rounds 6", "docs/performance/security.md"),
   plan("scrub", 3, "scrub", FEATURES),
   plan("metrics", 1, "metrics page", FEATURES),
   plan("backup", 1, "backup", FEATURES),

@@ -1,16 +1,15 @@
 /** Makes the tables and charts from the raw data, and puts the tables between their marks in the manual. */
 import { readFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
-import type { ClientRow } from "../clients/table.ts";
+import type { HeadlineReport } from "../../engine/tools/bench/headline_report.ts";
 import { HEADLINE_CHART, comparisons, headlineChart, headlineText } from "./headline.ts";
-import { PLAN, SINGLE_NODE } from "./plan.ts";
+import { HEADLINE, PLAN, SINGLE_NODE } from "./plan.ts";
 import { singleNodePlots } from "./plots.ts";
 import { processorsText } from "./processors.ts";
 import { RESULTS, ROOT, readResult } from "./results.ts";
 import type { Result } from "./results.ts";
 import type { SingleNode } from "./rows.ts";
 import { longTable } from "./single_node_tables.ts";
-import type { Zones } from "./zone_tables.ts";
 
 interface Passage {
   readonly name: string;
@@ -27,13 +26,16 @@ export function renderedFiles(folder: string): Map<string, string> {
     for (const [name, plot] of singleNodePlots(single.data)) files.set(join(folder, name), plot);
     files.set(join(folder, "single-node.md"), `# One node, Millrace ${single.version}\n\n${longTable(single.data)}`);
   }
-  const zones = readResult<Zones>("zones", folder);
-  if (zones !== null) {
-    const clients = readResult<{ rows: ClientRow[] }>("clients", folder)?.data.rows ?? [];
-    const all = comparisons(zones.data, clients);
-    files.set(join(folder, HEADLINE_CHART), headlineChart(all, zones.kafkaVersion));
-    const text = (results: string): string => headlineText(all, zones.kafkaVersion, results);
-    passages.unshift({ name: "headline", page: "README.md", text });
+  const headline = readResult<HeadlineReport>(HEADLINE.name, folder)?.data;
+  if (headline !== undefined) {
+    const rowsOf = <Row>(name: string): Row[] => readResult<{ rows: Row[] }>(name, folder)?.data.rows ?? [];
+    const all = comparisons(headline, {
+      zones: rowsOf("zones"),
+      clients: rowsOf("clients"),
+      volumes: rowsOf("volumes"),
+    });
+    files.set(join(folder, HEADLINE_CHART), headlineChart(all, headline));
+    passages.unshift({ name: "headline", page: "README.md", text: (results) => headlineText(all, headline, results) });
   }
   if (folder !== RESULTS) {
     return files.set(

@@ -2,16 +2,18 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { homedir, tmpdir } from "node:os";
 import { join } from "node:path";
+import type { DiskFacts } from "../../engine/tools/bench/disk_facts.ts";
 import type { MachineFacts } from "../load/machine.ts";
 import { cacheDir } from "../load/native_build.ts";
+import { hasCodeOf } from "./revision.ts";
 
 export interface Result<Data = unknown> {
   readonly version: string;
   readonly kafkaVersion: string;
   /** What follows `bun bench/run.ts`. */
   readonly command: readonly string[];
-  /** As it was when the measurement began. */
-  readonly machine: MachineFacts;
+  /** As it was when the measurement began. A release adds the disk of the temporary directory. */
+  readonly machine: MachineFacts & { readonly disk?: DiskFacts };
   readonly tookSeconds: number;
   readonly data: Data;
 }
@@ -28,10 +30,15 @@ export function readResult<Data>(name: string, folder: string): Result<Data> | n
   return existsSync(path) ? (JSON.parse(readFileSync(path, "utf8")) as Result<Data>) : null;
 }
 
-/** The data that a partial run may add to. That of another version is replaced whole. */
-export function currentData<Data>(name: string, folder: string): Data | null {
+/** Null unless the stored result has measured this checkout's code. */
+export function currentResult<Data>(name: string, folder: string): Result<Data> | null {
   const result = readResult<Data>(name, folder);
-  return result?.version === currentVersion() ? result.data : null;
+  return result !== null && hasCodeOf(result.machine.revision) ? result : null;
+}
+
+/** The data that a partial run may add to. That of other code is replaced whole. */
+export function currentData<Data>(name: string, folder: string): Data | null {
+  return currentResult<Data>(name, folder)?.data ?? null;
 }
 
 /** Paths lose the names of this machine's folders. */

@@ -24,7 +24,7 @@ export const VOLUME_ROWS: Readonly<Record<string, string>> = {
 };
 
 /** A weak row has a fixed rate too, but the question there is how much of it is carried. */
-function isJudgedByLatency(row: RowResult): boolean {
+export function isJudgedByLatency(row: RowResult): boolean {
   return isLatencyRow(row) && row.volume!.kind !== "weak";
 }
 
@@ -35,7 +35,11 @@ function figureText(row: RowResult, { isWarm, medians }: SideResult): string {
   return isWarm ? text : `${text}\\*`;
 }
 
-/** The sides are Millrace and Kafka, in that order. */
+/** Millrace divided by Kafka, which are the sides in that order. */
+export function volumeRatio(row: RowResult): SideResult["ratios"][string] {
+  return row.sides[1]!.ratios[isJudgedByLatency(row) ? "ackP99Ms" : "recordsPerSecond"]!;
+}
+
 export function volumesTable({ rows }: Zones): string {
   const cells = rows.map((row) => {
     const bySide = (text: (result: NonNullable<SideResult["onVolumes"]>) => string): string =>
@@ -45,7 +49,7 @@ export function volumesTable({ rows }: Zones): string {
     return [
       `\`${row.title}\`: ${VOLUME_ROWS[row.title]}`,
       ...row.sides.map((side) => figureText(row, side)),
-      ratioText(row.sides[1]!.ratios[isJudgedByLatency(row) ? "ackP99Ms" : "recordsPerSecond"]!),
+      ratioText(volumeRatio(row)),
       byNode("writtenPerByte"),
       byNode("requestsPerMib"),
       bySide(({ bound }) => bound),

@@ -30,9 +30,11 @@ const SIDE_TITLES: Readonly<Record<string, string>> = {
   "kafka-tuned": "Tuned Kafka",
 };
 
+export const WARM_UP_NOTE = "\\* The JIT compilers still used over 5% of a core on each node.";
+
 export type SideResult = RowResult["sides"][number];
 
-/** A row at a fixed rate is judged by its latency, and any other by its throughput. */
+/** A row at a fixed rate is compared by its latency, and any other by its throughput. */
 export function isLatencyRow({ workload }: RowResult): boolean {
   return workload.settings.includes("rate=");
 }
@@ -77,5 +79,5 @@ export function zonesTable({ rows }: Zones): string {
 
 export function withWarmUpNote(table: string, rows: readonly RowResult[]): string {
   const isWarm = rows.every((row) => row.sides.every((side) => side.isWarm));
-  return isWarm ? table : `${table}\n\n\\* The JIT compilers still used over 5% of a core on each node.`;
+  return isWarm ? table : `${table}\n\n${WARM_UP_NOTE}`;
 }

@@ -7,6 +7,7 @@ import { figuresOf } from "../load/measurement.ts";
 import type { Figures, Measured, Slice } from "../load/measurement.ts";
 import type { Program } from "../load/native_build.ts";
 import { pairedRatio } from "../load/paired_ratio.ts";
+import { compilerTimes, isWarm, warmUntilQuiet } from "../../engine/tools/bench/jit_warm_up.ts";
 import { median } from "../../engine/tools/bench/statistics.ts";
 import { startKafka, startMillrace } from "../load/targets.ts";
 import type { BrokerOptions, Target } from "../load/targets.ts";
@@ -36,6 +37,10 @@ export interface Side {
 const WARMUP_MS = 100;
 /** How long one load runs. */
 export const SLICE_MS = 600;
+const WARM_ROUNDS = 3;
+const WARM_UP_MS_MAX = 90_000;
+/** A single slice is too short to show what the JIT compilers do. */
+const SLICES_PER_CHECK = 5;
 
 export const KEYS = { "ssl.keystore.type": "PEM", "ssl.keystore.location": certificatePath("server") };
 
@@ -89,6 +94,17 @@ export async function load(
   return measured;
 }
 
+/** Repeats the row's load until the broker's JIT compilers are nearly idle. Returns false if the time ends first. */
+function warmUp(side: Side, measure: (side: Side) => Promise<Measured>): Promise<boolean> {
+  const endMs = performance.now() + WARM_UP_MS_MAX;
+  const isQuiet = async (): Promise<boolean> => {
+    const before = compilerTimes(side.target.pid);
+    for (let slice = 0; slice < SLICES_PER_CHECK; slice++) await measure(side);
+    return isWarm(before, compilerTimes(side.target.pid), SLICES_PER_CHECK * SLICE_MS);
+  };
+  return warmUntilQuiet(() => performance.now() < endMs, isQuiet);
+}
+
 /** Reports each side's medians, and the paired ratios of the first side to each other side. */
 export async function inPairs(
   run: Run,
@@ -96,8 +112,11 @@ export async function inPairs(
   sides: readonly Side[],
   measure: (side: Side) => Promise<Measured>,
 ): Promise<void> {
-  // The JVM needs a longer JIT warm-up.
-  const warmRounds = ({ target }: Side): number => (target.name === "millrace" ? 3 : 3 * run.rounds);
+  for (const side of sides.filter(({ target }) => target.name !== "millrace")) {
+    const wasWarm = await warmUp(side, measure);
+    run.tell(`${row}: ${side.name}, warm-up`, { isWarm: Number(wasWarm) });
+  }
+  const warmRounds = (): number => WARM_ROUNDS;
   const slices = (
     await inRounds(sides, { rounds: run.rounds, warmRounds }, async (side, round): Promise<Slice> => ({
       target: side.name,

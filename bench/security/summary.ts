@@ -23,7 +23,10 @@ export function summaryOf(told: readonly Told[]): Table {
   const worst = (start: string, figure: string): string => shortNumber(Math.max(...values(start, figure)));
   const ratios = COMPARISONS.flatMap(([title, wanted]) => {
     const [rate, cpu] = told.filter(({ row }) => row === wanted).map(({ figures }) => Object.values(figures)[0]!);
-    return rate === undefined ? [] : [[title, `${shortNumber(rate)} x, at ${shortNumber(cpu!)} x the CPU time`]];
+    if (rate === undefined) return [];
+    const isCold = values(wanted.replace("millrace / kafka", "kafka, warm-up"), "isWarm").includes(0);
+    const note = isCold ? "; Kafka was not warm" : "";
+    return [[title, `${shortNumber(rate)} x, at ${shortNumber(cpu!)} x the CPU time${note}`]];
   });
   const rows = [
     ...ratios,

@@ -9,6 +9,7 @@ import { TOOL_NAMES, chooseTools, clientTools, payloadFile, rdkafkaPerformance }
 import { useSameCongestionControl } from "../load/congestion.ts";
 import { machineFacts, machineLine } from "../load/machine.ts";
 import { kafkaLibrary, newDir, otherEntryOf } from "../load/targets.ts";
+import { roundsOf } from "../pairs.ts";
 import { keepRawData } from "../raw_data.ts";
 import { render, store } from "../release/publish.ts";
 import { RESULTS, currentData } from "../release/results.ts";
@@ -16,8 +17,9 @@ import { RESULTS, currentData } from "../release/results.ts";
 const USAGE = `bun bench/run.ts clients [CLIENT...] [options]      clients: ${TOOL_NAMES.join(" ")}; without any, all
   A consumer reads what the producer of its kind wrote, so that one runs too.
   --nodes N          1, or 3 with replication factor 3; may be repeated (default: both)
-  --rounds N         rounds that count (default 10), after --warm-rounds N (default 2)
-  --records N        of 1 KiB, in each run (default 1000000 on one node, 400000 on three)
+  --rounds N         rounds that count (default 6)
+  --seconds N        the least length of a run that counts (default 10); each side's rate gives its records
+  --warm-runs N      the most warm-up runs of each client for a Kafka whose JIT is still busy (default 8)
   --vs DIR           another checkout of Millrace, in place of Apache Kafka
   --set KEY=VALUE    a property of Millrace's; may be repeated
   --publish          replace these rows in bench/results and the manual; --to DIR: there
@@ -28,9 +30,9 @@ const { positionals: names, values: flags } = parseArgs({
   allowPositionals: true,
   options: {
     nodes: { ...text, multiple: true, default: ["1", "3"] },
-    rounds: { ...text, default: "10" },
-    "warm-rounds": { ...text, default: "2" },
-    records: text,
+    rounds: { ...text, default: "6" },
+    seconds: { ...text, default: "10" },
+    "warm-runs": { ...text, default: "8" },
     vs: text,
     set: { ...text, multiple: true, default: [] },
     publish: { type: "boolean" },
@@ -40,7 +42,10 @@ const { positionals: names, values: flags } = parseArgs({
   },
 });
 const isUnderstood =
-  names.every((name) => TOOL_NAMES.includes(name)) && flags.nodes.every((count) => /^[13]$/.test(count));
+  names.every((name) => TOOL_NAMES.includes(name)) &&
+  flags.nodes.every((count) => /^[13]$/.test(count)) &&
+  Number(flags.seconds) > 0 &&
+  /^\d+$/.test(flags["warm-runs"]);
 if (flags.help === true || !isUnderstood) {
   console.log(USAGE);
   process.exit(flags.help === true ? 0 : 2);
@@ -48,6 +53,11 @@ if (flags.help === true || !isUnderstood) {
 
 if (flags.publish === true && flags.vs !== undefined) throw new Error("--publish compares with Kafka: leave out --vs");
 
+const lengths = {
+  rounds: roundsOf(flags.rounds),
+  seconds: Number(flags.seconds),
+  warmRunsMax: Number(flags["warm-runs"]),
+};
 const tell = (line: string): void => console.error(`  [${Math.round(performance.now() / 1_000)} s] ${line}`);
 const jars = `${await kafkaLibrary()}/*`;
 const rdkafka = rdkafkaPerformance();
@@ -61,9 +71,7 @@ const rows: ClientRow[] = [];
 for (const nodes of flags.nodes.map(Number)) {
   const sides = await startSides({ nodes, properties, otherEntry: otherEntryOf(flags.vs) });
   try {
-    const records = Number(flags.records ?? (nodes === 1 ? 1_000_000 : 400_000));
-    const rounds = { rounds: Number(flags.rounds), warmRounds: Number(flags["warm-rounds"]) };
-    rows.push(...(await measureClients({ ...rounds, nodes, records, sides, tools, tell })));
+    rows.push(...(await measureClients({ ...lengths, nodes, sides, tools, tell })));
   } finally {
     await Promise.all(sides.map((side) => side.kill()));
   }

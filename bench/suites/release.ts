@@ -2,26 +2,30 @@
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
+import { measureDisk } from "../../engine/tools/bench/disk_probe.ts";
+import { openWorkspace } from "../../engine/tools/bench/workspace.ts";
 import { machineFacts } from "../load/machine.ts";
 import { newDir } from "../load/targets.ts";
 import { RAW_DATA_VARIABLE } from "../raw_data.ts";
 import { PLAN, SINGLE_NODE } from "../release/plan.ts";
 import type { PlannedMeasurement } from "../release/plan.ts";
 import { render, store } from "../release/publish.ts";
-import { RESULTS, ROOT, currentData, currentVersion } from "../release/results.ts";
+import { RESULTS, ROOT, currentData, currentResult, currentVersion } from "../release/results.ts";
+import { currentRevision, isClean } from "../release/revision.ts";
 import { ROWS } from "../release/rows.ts";
 import type { SingleNode } from "../release/rows.ts";
 
 const USAGE = `bun bench/run.ts release [options]      needs an idle machine, root, and what bench/README.md lists
-  --list           shows each measurement, its minutes, its command, and whether this version has it
+  --list           shows each measurement, its minutes, its command, and whether this code has it
   --only A,B       these measurements, or these scenarios of single-node; the other results stay
-  --missing        what this version lacks, to continue an interrupted run
+  --missing        what is not stored for this code; commits of results and documents do not count as changes
   --render         makes the tables and charts from the stored data, and measures nothing
   --to DIR         writes everything there instead of into bench/results and the manual
   --minutes N, --steal-max X, --foreign-max X, --quick
                    go to single-node; without --only or --missing, nothing else is measured`;
 /** A suite that takes this many times its planned minutes, and ten more, will not end. */
 const OVERDUE = 3;
+const DISK_PROBE_MS = 1_000;
 
 function refuse(reason: string): never {
   console.error(`${reason}\n\n${USAGE}`);
@@ -50,7 +54,19 @@ const singleNodeFlags = [
   ...(flags.quick === true ? ["--quick"] : []),
 ];
 
-const isMissing = ({ name }: PlannedMeasurement): boolean => currentData(name, folder) === null;
+/** The scenarios of single-node that this code has no result of, or only a failed one. */
+function missingScenarios(): string[] {
+  const data = currentData<SingleNode>(SINGLE_NODE.name, folder) ?? {};
+  return ROWS.map(({ scenario }) => scenario).filter(
+    (name) => data[name] === undefined || data[name].failure !== undefined,
+  );
+}
+
+/** Another command, such as that of `clients --publish`, may have stored only some of the rows. */
+function isMissing(one: PlannedMeasurement): boolean {
+  if (one === SINGLE_NODE) return missingScenarios().length > 0;
+  return currentResult(one.name, folder)?.command.join() !== one.command.join();
+}
 
 function isChosen(one: PlannedMeasurement): boolean {
   if (flags.missing === true && !isMissing(one)) return false;
@@ -61,9 +77,12 @@ function isChosen(one: PlannedMeasurement): boolean {
 /** Returns whether it succeeded. A failed suite leaves the stored result alone, but single-node notes its failed rows. */
 async function measure(planned: PlannedMeasurement): Promise<boolean> {
   const isSingleNode = planned === SINGLE_NODE;
-  const chosenRows = scenarios.length === 0 ? [] : ["--only", scenarios.join()];
+  const rows = isSingleNode && scenarios.length === 0 && flags.missing === true ? missingScenarios() : scenarios;
+  const chosenRows = rows.length === 0 || rows.length === ROWS.length ? [] : ["--only", rows.join()];
   const command = [...planned.command, ...(isSingleNode ? [...singleNodeFlags, ...chosenRows] : [])];
-  const [file, machine, beganMs] = [join(scratch, "raw.json"), machineFacts(), performance.now()];
+  const file = join(scratch, "raw.json");
+  const machine = { ...machineFacts(), disk: await measureDisk(workspace, DISK_PROBE_MS) };
+  const beganMs = performance.now();
   rmSync(file, { force: true });
   const child = Bun.spawn([process.execPath, join(ROOT, "bench/run.ts"), ...command], {
     cwd: ROOT,
@@ -96,11 +115,15 @@ for (const name of scenarios) {
 const chosen = flags.render === true ? [] : PLAN.filter(isChosen);
 if (flags.to === undefined && chosen.length > 0) {
   if (flags.quick === true) refuse("--quick measures no release: say where to write with --to DIR");
-  if (/dirty|unknown/.test(machineFacts().revision)) {
+  if (!isClean(currentRevision())) {
     refuse("a release is measured from a clean commit: commit your changes, or write elsewhere with --to DIR");
+  }
+  if (scenarios.length > 0 && currentData(SINGLE_NODE.name, folder) === null) {
+    refuse("the stored scenarios of single-node are from other code: measure them all with --only single-node");
   }
 }
 
+const workspace = openWorkspace();
 const scratch = newDir(null, "release");
 const failed: string[] = [];
 for (const [at, planned] of chosen.entries()) {

@@ -10,7 +10,7 @@ import { enterNetworkNamespace } from "../load/congestion.ts";
 import { machineFacts, machineLine } from "../load/machine.ts";
 import { buildOnLibrdkafka } from "../load/rdkafka_build.ts";
 import { bundledEntry, kafkaLibrary, newDir } from "../load/targets.ts";
-import { warm } from "../load/warming.ts";
+import { warm } from "../../engine/tools/bench/jit_warm_up.ts";
 import { kafkaKind, millraceKind } from "../nodes/kinds.ts";
 import type { Kind } from "../nodes/trio.ts";
 import { CLIENTS, Clients, PRODUCERS } from "../sick/clients.ts";

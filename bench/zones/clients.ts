@@ -1,33 +1,12 @@
 /** Drives the Java clients and rdkafka_performance through the phases of a slice. */
-import { join } from "node:path";
+import { startJavaLoad, workloadDriver } from "../../engine/tools/bench/java_load.ts";
+import type { RunningLoad } from "../../engine/tools/bench/java_load.ts";
+import { openWorkspace } from "../../engine/tools/bench/workspace.ts";
 import { certificatePath } from "../../test/support/certificates.ts";
 import { Program } from "../../test/support/programs/process.ts";
 import { TLS } from "../clients/tools.ts";
-import { jvmDriver } from "../jvm/driver.ts";
 import { TIMEOUT_MS } from "../nodes/trio.ts";
 import type { Row, Workload } from "./rows.ts";
-
-export interface ClientFigures {
-  readonly recordsPerSecond: number;
-  /** Below recordsPerSecond if the consumers fall behind. */
-  readonly consumedPerSecond?: number;
-  readonly errors: number;
-  readonly ackP50Ms?: number;
-  readonly ackP99Ms?: number;
-  readonly endToEndP50Ms?: number;
-  readonly endToEndP99Ms?: number;
-}
-
-export interface RunningLoad {
-  /** The records that have been acknowledged since the start. */
-  acknowledged(): Promise<number>;
-  /** Stops sending until `begin`, with the connections open. */
-  pause(): Promise<void>;
-  /** Starts the measured window. */
-  begin(): Promise<void>;
-  /** Ends the window and the load. */
-  end(): Promise<ClientFigures>;
-}
 
 /** Starts a load, and resolves when records are being acknowledged. */
 type Client = (row: Row, servers: string, topic: string) => Promise<RunningLoad>;
@@ -35,18 +14,12 @@ export type Clients = Readonly<Record<Workload["client"], Client>>;
 
 /** All slices share one JVM, so that the clients stay warm. */
 export function javaClient(libs: string): Client {
-  const ask = jvmDriver({ source: join(import.meta.dir, "Workload.java"), libs, heapGib: 1, replyMsMax: TIMEOUT_MS });
-  return async ({ isTls, path, workload: { partitions, recordBytes, settings } }, servers, topic) => {
-    const job = [`bootstrap.servers=${servers}`, `topic=${topic}`, `partitions=${partitions}`, `size=${recordBytes}`];
+  const driver = workloadDriver(openWorkspace(), libs);
+  return ({ isTls, path, workload }, servers, topic) => {
     // The client's default buffers would limit every side to the same 256 KiB per round trip.
     const buffers = path === "packets" ? ["send.buffer.bytes=-1", "receive.buffer.bytes=-1"] : [];
-    await ask("start", ...job, ...buffers, ...settings.split(" "), ...(isTls ? TLS : []));
-    return {
-      acknowledged: async () => Number(await ask("acknowledged")),
-      pause: async () => void (await ask("pause")),
-      begin: async () => void (await ask("begin")),
-      end: async () => JSON.parse(await ask("end")) as ClientFigures,
-    };
+    const settings = [...buffers, ...workload.settings.split(" "), ...(isTls ? TLS : [])];
+    return startJavaLoad(driver, { ...workload, servers, topic, settings });
   };
 }
 

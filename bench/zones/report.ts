@@ -1,4 +1,5 @@
 /** Medians and paired ratios of a row, and their text. */
+import { jitPercentMax } from "../../engine/tools/bench/jit_warm_up.ts";
 import { median } from "../../engine/tools/bench/statistics.ts";
 import { tableText } from "../../engine/tools/shell/table.ts";
 import { shortNumber } from "../../engine/tools/shell/units.ts";
@@ -8,7 +9,6 @@ import { PROJECTED_CORES } from "./slice.ts";
 import type { Sample } from "./slice.ts";
 import { volumeResultOf, volumesText } from "./volume_report.ts";
 import type { VolumeResult } from "./volume_report.ts";
-import { jitPercentMax } from "./warm_up.ts";
 import type { WarmUp } from "./warm_up.ts";
 
 type Metric = Exclude<keyof Sample, "errors" | "volumes" | "settling">;
@@ -78,7 +78,7 @@ export function resultOf(row: Row, names: readonly string[], taken: readonly (re
       METRICS.map((metric) => [metric, median(valuesOf(samples, metric).filter(Number.isFinite))]),
     ),
     errors: samples.reduce((sum, { errors }) => sum + errors, 0),
-    isWarm: median(valuesOf(samples, "jitPercent")) <= jitPercentMax(row),
+    isWarm: median(valuesOf(samples, "jitPercent")) <= jitPercentMax(row.nodes),
     ratios: Object.fromEntries(
       COMPARED.map((metric) => [metric, ratioWithRange(valuesOf(taken[0]!, metric), valuesOf(samples, metric))]),
     ),
@@ -109,7 +109,8 @@ export function rowText(row: RowResult): string {
   const warnings = sides
     .filter(({ isWarm }) => !isWarm)
     .map(
-      ({ name, samples }) => `${name} is NOT WARM: ${curveText(samples, "jitPercent")} (limit ${jitPercentMax(row)})\n`,
+      ({ name, samples }) =>
+        `${name} is NOT WARM: ${curveText(samples, "jitPercent")} (limit ${jitPercentMax(row.nodes)})\n`,
     );
   const stalls = sides
     .filter(({ samples }) => samples.some(({ recordsPerSecond }) => recordsPerSecond === 0))

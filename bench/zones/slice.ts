@@ -2,11 +2,13 @@
 import { cpus } from "node:os";
 import { SystemMachineWatch } from "../../engine/tools/bench/machine_watch.ts";
 import type { MachineUsage } from "../../engine/tools/bench/machine_watch.ts";
+import type { ClientFigures, RunningLoad } from "../../engine/tools/bench/java_load.ts";
+import { threadTimes } from "../../engine/tools/bench/thread_times.ts";
 import type { VolumeCounters } from "../../test/support/programs/cloud_volume.ts";
-import { loopCpuSeconds, processCpuSeconds, threadTimes } from "../load/machine.ts";
-import { COMPILERS, compiledMsBetween, compilerTimes } from "../load/warming.ts";
-import type { CompilerTimes } from "../load/warming.ts";
-import type { ClientFigures, Clients, RunningLoad } from "./clients.ts";
+import { loopCpuSeconds, processCpuSeconds } from "../load/machine.ts";
+import { COMPILERS, compilerTimes, jitPercentBetween } from "../../engine/tools/bench/jit_warm_up.ts";
+import type { CompilerTimes } from "../../engine/tools/bench/jit_warm_up.ts";
+import type { Clients } from "./clients.ts";
 import { pidsOf } from "./processes.ts";
 import type { Row } from "./rows.ts";
 import { isKafka } from "./sides.ts";
@@ -108,7 +110,7 @@ export async function takeSlice(
     loopMicrosPerRecord: isKafka(side.name) ? Number.NaN : (cores("loopSeconds") * 1e6) / rate / brokersPerMachine,
     busiestMicrosPerRecord: (busiestCores * 1e6) / rate,
     projectedMegabytesPerSecond: megabytesPerSecond * Math.min(machineBound, threadBound),
-    jitPercent: (100 * compiledMsBetween(before.compilers, after.compilers)) / (seconds * 1_000),
+    jitPercent: jitPercentBetween(before.compilers, after.compilers, seconds * 1_000),
     busyPercent: (100 * cores("busySeconds")) / cpus().length,
     stealPercent: (100 * cores("stealSeconds")) / cpus().length,
     ...(row.volume !== null && {
@@ -157,7 +159,7 @@ function usageOf({ machines, pids }: Cluster, volumes: Volumes): Usage {
     volumes: volumes.counters(),
     cpuSeconds: pids.reduce((sum, pid) => sum + processCpuSeconds(pid), 0),
     loopSeconds: machines.flatMap(({ brokers }) => brokers).reduce((sum, pid) => sum + loopCpuSeconds(pid), 0),
-    compilers: new Map(pids.flatMap((pid) => [...compilerTimes(pid)])),
+    compilers: compilerTimes(...pids),
     threads: machines.map((machine) => new Map(pidsOf(machine).flatMap((pid) => [...threadTimes(pid)]))),
   };
 }

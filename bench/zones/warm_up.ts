@@ -1,24 +1,17 @@
 /** Runs the workloads that will be measured until the JIT compilers are nearly idle. */
-import { COMPILING_SHARE_MAX } from "../load/warming.ts";
+import { QUIET_SLICES_MIN, jitPercentMax, warmUntilQuiet } from "../../engine/tools/bench/jit_warm_up.ts";
 import type { Row } from "./rows.ts";
 import type { Sample, Timing } from "./slice.ts";
 
 const SLICE_SECONDS_MAX = 8;
 /** Short slices let even a short warm-up run each workload about this often. */
 const PASSES = 3;
-/** The compilers pause between bursts, so one quiet slice proves little. */
-const QUIET_SLICES_MIN = 2;
 
 export interface WarmUp {
   readonly isWarm: boolean;
   readonly seconds: number;
   /** By workload, in the order taken. */
   readonly curves: Readonly<Record<string, readonly Sample[]>>;
-}
-
-/** The limit of the single-node benchmarks, for each node. */
-export function jitPercentMax({ nodes }: Row): number {
-  return nodes * (100 * COMPILING_SHARE_MAX);
 }
 
 export function warmUpSliceSeconds(secondsPerWorkload: number): number {
@@ -36,12 +29,12 @@ export async function warmUp(
   const elapsed = (): number => (performance.now() - startedAt) / 1_000;
   const curves: Record<string, Sample[]> = {};
   const quietWanted = Math.max(QUIET_SLICES_MIN, loads.length);
-  let quietSlices = 0;
-  for (let slice = 0; quietSlices < quietWanted && elapsed() < secondsMax; slice++) {
+  const isQuiet = async (slice: number): Promise<boolean> => {
     const [title, row] = loads[slice % loads.length]!;
     const sample = await measure({ ...row, title, idleSeconds: 0 }, { leadSeconds: 0, seconds });
     (curves[title] ??= []).push(sample);
-    quietSlices = sample.jitPercent <= jitPercentMax(row) ? quietSlices + 1 : 0;
-  }
-  return { isWarm: quietSlices === quietWanted, seconds: elapsed(), curves };
+    return sample.jitPercent <= jitPercentMax(row.nodes);
+  };
+  const isWarm = await warmUntilQuiet(() => elapsed() < secondsMax, isQuiet, quietWanted);
+  return { isWarm, seconds: elapsed(), curves };
 }

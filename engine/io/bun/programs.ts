@@ -21,8 +21,19 @@ export function canResolve(name: string): boolean {
 }
 
 /** stdout and stderr go to descriptors, or nowhere. Throws if there is no such program. */
-export function spawnProgram(command: readonly string[], stdout: number | "ignore", stderr: number): Program {
-  return Bun.spawn([...command], { stdin: "ignore", stdout, stderr });
+export function spawnProgram(
+  command: readonly string[],
+  stdout: number | "ignore",
+  stderr: number,
+  stdin: "ignore" | "pipe" = "ignore",
+): Program {
+  return Bun.spawn([...command], { stdin, stdout, stderr });
+}
+
+/** For a program whose stdin is a pipe. A failure is ignored, because the program's exit tells of it. */
+export function writeToProgram(program: Program, text: string): void {
+  const sink = program.stdin as Bun.FileSink;
+  Promise.try(() => Promise.all([sink.write(text), sink.flush()])).catch(() => {});
 }
 
 /** Writes to a pipe or socket without blocking. The function returns a promise if the reader has not taken it all. */

@@ -9,6 +9,9 @@ import { shortNumber } from "../shell/units.ts";
 import { WORKLOADS } from "./workloads.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { COMPARE_FLAGS, compare } from "./bench_compare.ts";
+import { benchDisk } from "./bench_disk.ts";
+import { benchHeadline } from "./bench_headline.ts";
+import { benchLibrary } from "./bench_library.ts";
 import { PLAN_FLAGS, kindOf, planOf } from "./bench_flags.ts";
 import { benchWorld, checkPage, runFacts, writePage } from "./bench_world.ts";
 import type { Command, Flags, Terminal } from "../shell/command.ts";
@@ -17,11 +20,26 @@ import type { Connection } from "../shell/connection_flags.ts";
 
 const LOADS = LOAD_KINDS.join(", ");
 
+interface Benchmark {
+  readonly flags: readonly string[];
+  readonly run: (flags: Flags, terminal: Terminal) => Promise<number>;
+}
+
+/** Those with a fixed load, and the only flags that each takes. */
+const BENCHMARKS: ReadonlyMap<string | undefined, Benchmark> = new Map([
+  ["headline", {
+    run: benchHeadline,
+    flags: ["minutes", "dir", "kafka-libs", "steal-max", "foreign-max", "json", "html"],
+  }],
+  ["library", { run: benchLibrary, flags: ["dir", "bootstrap-server", "duration", "json"] }],
+  ["disk", { run: benchDisk, flags: ["dir", "duration", "json"] }],
+]);
+
 /** `millrace bench`: a load on any broker that speaks Kafka's protocol, and two of them side by side. */
 export const benchCommand: Command = {
   name: "bench",
-  summary: "Benchmark a broker's throughput, latency and CPU time, or compare two brokers.",
-  positionals: "LOAD | compare A B",
+  summary: "Benchmark a broker, the library or a disk, or compare two brokers.",
+  positionals: "LOAD | compare A B | headline | library | disk",
   flags: {
     ...CONNECTION_FLAGS,
     ...PLAN_FLAGS,
@@ -51,6 +69,18 @@ If a C compiler is available, a minimal C server runs as a baseline ("floor" in 
 lasts 2s after 0.5s of warm-up. --flush defaults to os, or to commit for the durable load.
 With --nodes 3, millrace and kafka run as clusters with replication factor 3 and acks=all. Each slice then
 has 2s of warm-up, and there is no baseline. With --brokers, each node of millrace runs several brokers.
+It states its time limit at the start. At that limit, or on Ctrl-C, it prints what it has.
+
+headline: the README's comparison. Three nodes each of Millrace, which fsyncs, and Apache Kafka, which does
+not; replication factor 3, a round trip of 2 ms, and Kafka's Java producer at its defaults. Kafka warms up
+until its JIT compilers are nearly idle, or 70% of the time has passed. It needs a JDK, Maven (or
+--kafka-libs), 6 GiB of disk and about 6 GiB of memory. The download is not part of --minutes. The exit code
+is 1 if the result has a warning: too few or noisy pairs, a cold Kafka, or a tmpfs.
+library: durable appends, reads and key lookups through openDatabase, and through connect to a broker that it
+starts. With --bootstrap-server HOST:PORT or a kafka:// URL, only connect, on a temporary topic there. It
+takes under a minute; --duration is that of each step (2s).
+disk: fsync latency and rate (4 KiB appends), and sequential durable MB/s (8 MiB appends), for --duration (4s).
+These three use only temporary directories in --dir, and remove them.
 
 Batches are encoded once, so requests differ in little more than their correlation ID. Requests that are due
 at the same time share one write. A run creates topics named millrace-bench-*, checks the acknowledged
@@ -63,6 +93,8 @@ busy-waits between closely spaced requests, so its usage is always high.)
 Workloads: ${workloadLines()}
 
 Examples:
+  millrace bench headline --html headline.html
+  millrace bench library --dir /var/lib
   millrace bench produce --workload 1-topic-16-partitions-1kb --connections 4
   millrace bench latency --rate 10000 --html latency.html
   millrace bench compare millrace kafka --nodes 3 --rtt-ms 20
@@ -80,7 +112,14 @@ function workloadLines(): string {
 async function bench(flags: Flags, positionals: readonly string[], terminal: Terminal): Promise<number> {
   const [what, ...rest] = positionals;
   if (what === "compare") return compare(flags, rest, terminal);
-  const kind = kindOf(what, `name what to measure: ${LOADS} or compare`);
+  const benchmark = BENCHMARKS.get(what);
+  if (benchmark !== undefined) {
+    if (rest.length > 0) throw new UsageError(`unexpected "${rest[0]}": bench ${what} takes only flags`);
+    const stray = Object.keys(flags.values).find((name) => flags.has(name) && !benchmark.flags.includes(name));
+    if (stray === undefined) return benchmark.run(flags, terminal);
+    throw new UsageError(`--${stray} is not for bench ${what}, which takes --${benchmark.flags.join(", --")}`);
+  }
+  const kind = kindOf(what, `name what to measure: ${LOADS}, compare, headline, library or disk`);
   if (rest.length > 0) throw new UsageError(`unexpected "${rest[0]}": one load at a time`);
   for (const name of Object.keys(COMPARE_FLAGS)) {
     if (flags.has(name)) throw new UsageError(`--${name} is for \`millrace bench compare\``);

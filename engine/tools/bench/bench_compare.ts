@@ -8,20 +8,24 @@ import type { RejectRule, SideFacts } from "./compare.ts";
 import { openFloor } from "./floor.ts";
 import type { Floor } from "./floor.ts";
 import { BROKERS_FLAGS, brokerCountOf } from "./machine_brokers.ts";
-import { SIDES_ADVICE, checkSide, openSide } from "./open_side.ts";
+import { SIDES_ADVICE, checkSide, isStartedHere, openSide } from "./open_side.ts";
 import { LOAD_KINDS } from "./plan.ts";
 import type { LoadPlan } from "./plan.ts";
 import { compareHtml } from "./report_compare_html.ts";
 import { compareText, countText, leadsOf, sliceText } from "./report_compare.ts";
 import type { Side, StartOptions } from "./started_broker.ts";
 import { startCluster } from "./started_cluster.ts";
-import { parseDurationMs } from "../shell/units.ts";
-import { SystemProcessHost } from "./process_host.ts";
+import { compareTimeOf } from "./compare_time.ts";
+import type { DiskFacts } from "./disk_facts.ts";
+import { BRIEF_PROBE_MS, measureDisk } from "./disk_probe.ts";
+import { kafkaLibs } from "./kafka_side.ts";
+import { TimeLimit } from "./time_limit.ts";
+import { openWorkspace, prepared } from "./workspace.ts";
+import { ignore, within } from "../../io/async/wait.ts";
 import { connectLoad } from "../../io/bun/load_socket.ts";
 import { UsageError } from "../../core/model/errors.ts";
-import { isOneFile } from "../../io/bun/programs.ts";
-import { kindOf, planOf } from "./bench_flags.ts";
-import { benchWorld, checkPage, runFacts, writePage } from "./bench_world.ts";
+import { kindOf, planOf, timeOf } from "./bench_flags.ts";
+import { benchWorld, checkPage, ownCommand, runFacts, writePage } from "./bench_world.ts";
 import type { Flag, Flags, Terminal } from "../shell/command.ts";
 import { securityOf } from "../shell/connection_flags.ts";
 
@@ -29,6 +33,12 @@ export const COMPARE_FLAGS: Record<string, Flag> = {
   "load": { kind: "text", value: "LOAD", help: "compare: load to run (default produce)" },
   ...CLUSTER_FLAGS,
   ...BROKERS_FLAGS,
+  "minutes": { kind: "text", value: "N", help: "compare, headline: end within this time (headline: 10)" },
+  "dir": {
+    kind: "text",
+    value: "DIR",
+    help: "compare, headline, library, disk: where temporary directories go (default $TMPDIR)",
+  },
   "pairs": { kind: "text", value: "N", help: "compare: number of valid slice pairs (default 10)" },
   "first-warm-up": {
     kind: "text",
@@ -38,12 +48,12 @@ export const COMPARE_FLAGS: Record<string, Flag> = {
   "steal-max": {
     kind: "text",
     value: "PERCENT",
-    help: "compare: discard a slice above this CPU steal (default 1)",
+    help: "compare, headline: discard a slice above this CPU steal (default 1; headline: 3)",
   },
   "foreign-max": {
     kind: "text",
     value: "PERCENT",
-    help: "compare: discard a slice above this CPU use by other processes (default 12)",
+    help: "compare, headline: discard a slice above this CPU use by other processes (default 12)",
   },
   "slower-max": {
     kind: "text",
@@ -52,7 +62,7 @@ export const COMPARE_FLAGS: Record<string, Flag> = {
   },
   "no-floor": { kind: "switch", help: "compare: skip the C baseline" },
   "no-touch": { kind: "switch", help: "compare: do not pre-fault memory before each slice" },
-  "kafka-libs": { kind: "text", value: "DIR", help: "compare: Apache Kafka's libs directory" },
+  "kafka-libs": { kind: "text", value: "DIR", help: "compare, headline: Apache Kafka's libs directory" },
 };
 
 /** Slices are short, and alternate: neither side has the better minute. */
@@ -61,9 +71,8 @@ const SLICE_WARMUP_MS = 500;
 /** A Kafka follower that learns of a new topic before its leader does backs off for a second. */
 const CLUSTER_WARMUP_MS = 2000;
 const PAIRS = 10;
-const FIRST_WARMUP_MS = 5_000;
-/** A JVM compiles for about a minute before it is itself. */
-const FIRST_WARMUP_KAFKA_MS = 60_000;
+const TOPIC_REMOVAL_MS = 3500;
+const STOP_MS_MAX = 1000;
 const STEAL_PERCENT_MAX = 1;
 const FOREIGN_PERCENT_MAX = 12;
 const SLOWER_PERCENT_MAX = 25;
@@ -85,60 +94,72 @@ export async function compare(flags: Flags, names: readonly string[], terminal: 
   const [first, second] = checkedNames(flags, names);
   const { plan, cluster } = withCluster(comparedPlan(flags), flags, names);
   const brokers = brokerCountOf(flags, names, plan);
+  const pairs = flags.number("pairs", 1) ?? PAIRS;
+  const rule = ruleOf(flags);
+  const wantsBaseline = cluster === null && !flags.switch("no-floor");
+  const { announcement, firstWarmupMs, limitMs } = compareTimeOf({
+    plan,
+    pairs,
+    slicesPerRound: wantsBaseline ? 3 : 2,
+    hasKafka: names.includes("kafka"),
+    minutes: flags.number("minutes", 1),
+    firstWarmupMs: timeOf(flags, "first-warm-up"),
+  });
   checkPage(flags);
+  const host = openWorkspace(flags.text("dir"));
+  const { interrupted, ...rest } = benchWorld(flags, securityOf(flags));
+  const { clock } = rest;
+  const tell = (line: string): void => terminal.error(`${line}\n`);
+  const given = { host, kafkaLibs: flags.text("kafka-libs") ?? null, tell };
+  const libs = names.includes("kafka") ? await prepared(host, interrupted, kafkaLibs(given)) : null;
+  const progress = flags.switch("json") && !terminal.interactive ? ignore : tell;
+  progress(announcement);
   const facts = runFacts();
-  const host = new SystemProcessHost();
-  process.once("exit", () => host.abandon()); // leaves nothing behind, whatever ends this process
-  const world = { ...benchWorld(flags, securityOf(flags)), onSample: null };
+  using limit = new TimeLimit({ clock, limitMs, interrupted, tell: progress });
+  const world = { ...rest, interrupted: limit.signal, onSample: null };
   // What is started here is reached in the clear.
   const inTheClear = { ...world, connect: connectLoad, security: {} };
-  const isQuiet = flags.switch("json") && !terminal.interactive;
-  const progress = (line: string): void => void (isQuiet || terminal.error(`${line}\n`));
-  const starting: StartOptions = {
-    host,
-    clock: world.clock,
-    millrace: isOneFile() ? [process.execPath] : [process.execPath, process.argv[1]!],
-    brokers,
-    kafkaLibs: flags.text("kafka-libs") ?? null,
-    flush: plan.flush === "commit" ? "commit" : "os",
-    tell: (line) => terminal.error(`${line}\n`),
-  };
+  const flush = plan.flush === "commit" ? "commit" : "os";
+  const starting: StartOptions = { host, clock, millrace: ownCommand(), brokers, kafkaLibs: libs, flush, tell };
   const open: Opened[] = [];
   let floor: Floor | null = null;
   try {
+    const probe = (): Promise<DiskFacts> => measureDisk(host, BRIEF_PROBE_MS, limit.signal);
+    const disk = names.some(isStartedHere) ? await limit.run(probe) : null;
     for (const name of [first, second]) {
-      if (world.interrupted.aborted) throw new UsageError("interrupted");
-      if (terminal.interactive) progress(`opening ${name}`);
-      const side = await (cluster === null ? openSide(name, starting) : startCluster(name, cluster, starting));
+      limit.announce(`opening ${name}`);
+      const side = await limit.run(() =>
+        cluster === null ? openSide(name, starting) : startCluster(name, cluster, starting));
       const opened: Opened = { side, session: null };
       open.push(opened);
       const own: LoadPlan = side.flushesAsStarted ? { ...plan, flush: "broker" } : plan;
       const topicConfigs = plan.kind === "fetch" ? {} : without(SLICE_TOPIC, side.refusedConfigs);
       const reached = side.commandLine === null ? world : { ...inTheClear, nodePids: side.nodePids };
-      opened.session = await BenchSession.open(own, side.address, { ...reached, topicConfigs });
+      opened.session = await limit.run(() => BenchSession.open(own, side.address, { ...reached, topicConfigs }));
     }
-    if (cluster === null && !flags.switch("no-floor")) {
-      floor = await openFloor(plan, open[0]!.session!.batch, { ...inTheClear, host, sources: FLOOR_SOURCES });
+    if (wantsBaseline) {
+      const options = { ...inTheClear, host, sources: FLOOR_SOURCES };
+      floor = await limit.run(() => openFloor(plan, open[0]!.session!.batch, options));
     }
     const sides = [factsOf(open[0]!.side), factsOf(open[1]!.side)] as const;
-    const firstWarmupMs = firstWarmupOf(flags, names);
-    progress(`warming up, ${firstWarmupMs / 1000} s each`);
-    const pairs = flags.number("pairs", 1) ?? PAIRS;
+    limit.announce(`warming up, ${firstWarmupMs / 1000} s each`);
     const measured = await compareSides({
       plan,
       sides,
       floor: floor?.facts ?? null,
       pairs,
-      rule: ruleOf(flags),
+      rule,
       firstWarmupMs,
+      endedBy: () => limit.reason,
       measure: (index, times) =>
-        index === FLOOR ? floor!.measure(times) : open[index]!.session!.measure(times),
-      touchMemory: flags.switch("no-touch") ? async () => {} : () => touchMemory(host, world.machine),
-      calibrate: () => calibrationMs(world.crc32c, world.clock),
+        limit.run(() => (index === FLOOR ? floor! : open[index]!.session!).measure(times), TOPIC_REMOVAL_MS),
+      touchMemory: flags.switch("no-touch") ? async () => {} : () => limit.run(() => touchMemory(host, world.machine)),
+      calibrate: () => calibrationMs(world.crc32c, clock),
       onSlice: (slice, done) =>
-        progress(`[${done}/${pairs} pairs]${sliceText({ sides, floor: floor?.facts ?? null }, slice)}`),
+        limit.tell(`${done}/${pairs} pairs${sliceText({ sides, floor: floor?.facts ?? null }, slice)}`),
     });
-    const comparison = { ...measured, ...(cluster !== null && { cluster }), ...(brokers > 1 && { brokers }) };
+    const shape = { ...(cluster && { cluster }), ...(brokers > 1 && { brokers }), ...(disk && { disk }) };
+    const comparison = { ...measured, ...shape };
     const json = (): string => `${JSON.stringify({ facts, comparison, leads: leadsOf(comparison) })}\n`;
     terminal.out(flags.switch("json") ? json() : compareText(comparison, facts));
     writePage(flags, () => compareHtml(comparison, facts));
@@ -147,13 +168,15 @@ export async function compare(flags: Flags, names: readonly string[], terminal: 
     return 1;
   } catch (error) {
     // Ctrl-C ends the brokers that were started here, too: what was lost with them explains nothing.
-    throw world.interrupted.aborted ? new UsageError("interrupted", { cause: error }) : error;
+    if (interrupted.aborted) throw new UsageError("interrupted", { cause: error });
+    if (limit.reason === null) throw error;
+    throw new UsageError("the time ran out before both brokers were ready: give more --minutes", { cause: error });
   } finally {
-    await floor?.stop();
-    for (const { side, session } of open) {
-      await session?.close().catch(() => {}); // its topics go with a broker of ours; errors were told before
-      await side.stop();
-    }
+    // The topics of a broker that was started here go with it. Errors were told before.
+    const closing = open.flatMap(({ session }) => session?.close().catch(ignore) ?? []);
+    await within(clock, TOPIC_REMOVAL_MS, Promise.all(closing));
+    host.abandon();
+    await within(clock, STOP_MS_MAX, Promise.allSettled([floor?.stop(), ...open.map(({ side }) => side.stop())]));
   }
 }
 
@@ -166,6 +189,7 @@ function checkedNames(flags: Flags, names: readonly string[]): readonly [string,
     if (flags.has(name)) throw new UsageError(`--${name} is not for compare`);
   }
   for (const name of names) checkSide(name);
+  if (flags.has("dir") && !names.some(isStartedHere)) throw new UsageError("--dir is for brokers that compare starts");
   return [first, second];
 }
 
@@ -189,12 +213,6 @@ function withCluster(
   if (cluster === null) return { plan, cluster };
   const warmupMs = flags.has("warm-up") ? plan.warmupMs : CLUSTER_WARMUP_MS;
   return { plan: { ...plan, acks: -1, replicationFactor: cluster.nodes, warmupMs }, cluster };
-}
-
-function firstWarmupOf(flags: Flags, names: readonly string[]): number {
-  const text = flags.text("first-warm-up");
-  if (text !== undefined) return parseDurationMs("first-warm-up", text);
-  return names.includes("kafka") ? FIRST_WARMUP_KAFKA_MS : FIRST_WARMUP_MS;
 }
 
 function ruleOf(flags: Flags): RejectRule {

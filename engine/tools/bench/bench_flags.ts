@@ -82,12 +82,19 @@ export function kindOf(text: string | undefined, advice: string): LoadKind {
   return kind;
 }
 
+/** For the benchmarks that have no plan. */
+export function durationOf(flags: Flags, usualMs: number): number {
+  const durationMs = timeOf(flags, "duration") ?? usualMs;
+  if (durationMs <= 0) throw new UsageError("--duration: give a time above 0, such as 2s");
+  return durationMs;
+}
+
 function sizeOf(flags: Flags, name: string): number | undefined {
   const text = flags.text(name);
   return text === undefined ? undefined : parseBytes(name, text);
 }
 
-function timeOf(flags: Flags, name: string): number | undefined {
+export function timeOf(flags: Flags, name: string): number | undefined {
   const text = flags.text(name);
   return text === undefined ? undefined : parseDurationMs(name, text);
 }

@@ -8,6 +8,7 @@ import { SystemClock } from "../../io/clock.ts";
 import type { Clock } from "../../io/clock.ts";
 import { NativeCodecs } from "../../io/codecs/compression.ts";
 import { connectLoad } from "../../io/bun/load_socket.ts";
+import { isOneFile } from "../../io/bun/programs.ts";
 import { machineConditions } from "./machine_conditions.ts";
 import { SystemMachineWatch } from "./machine_watch.ts";
 import { SystemRandom } from "../../io/random.ts";
@@ -37,21 +38,31 @@ export function benchWorld(
 }
 
 /** Ctrl-C ends the load; what it made is removed. A second one ends the program. */
-function interruption(clock: Clock): AbortSignal {
+export function interruption(clock: Clock): AbortSignal {
   const controller = new AbortController();
   void new Signals(clock).first.then(() => controller.abort());
   return controller.signal;
+}
+
+/** How this program was started, without its arguments. */
+export function ownCommand(): string[] {
+  return isOneFile() ? [process.execPath] : [process.execPath, process.argv[1]!];
 }
 
 /** To be asked for before the load, which changes them. */
 export function runFacts(): RunFacts {
   return {
     version: releaseVersion(),
-    commandLine: ["millrace", ...process.argv.slice(2)].join(" "),
+    commandLine: ["millrace", ...process.argv.slice(2).map(withoutSecrets)].join(" "),
     startedAt: new Date(new SystemClock().wallMs()).toISOString(),
     machine: new SystemMachineWatch().facts(),
     conditions: machineConditions(),
   };
+}
+
+/** Reports are passed on, and a URL's user information and query may hold passwords. */
+function withoutSecrets(argument: string): string {
+  return argument.replace(/(kafka(?:\+tls)?:\/\/)(?:.*@)?([^?]*).*/is, "$1$2");
 }
 
 /** Before the measurement, which would else be in vain. Throws UsageError; leaves no new file behind. */

@@ -1,9 +1,10 @@
 import type { Clock } from "../../io/clock.ts";
 import type { ClusterShape } from "./cluster_shape.ts";
+import type { DiskFacts } from "./disk_facts.ts";
 import type { MachineWatch } from "./machine_watch.ts";
 import type { ProcessHost } from "./process_host.ts";
 import type { Crc32c } from "../../core/model/records.ts";
-import type { Figures, LoadResult } from "./load_result.ts";
+import type { CpuWindow, Figures, LoadResult } from "./load_result.ts";
 import { figuresOf, foreignShare } from "./load_result.ts";
 import type { LoadPlan } from "./plan.ts";
 import type { Interval } from "./statistics.ts";
@@ -18,6 +19,8 @@ export interface RejectRule {
   /** By how much a fixed piece of work, done before each slice, may take longer than it did at best. */
   readonly slowerShareMax: number;
 }
+
+export type NoiseRule = Pick<RejectRule, "stealShareMax" | "foreignShareMax">;
 
 /** First side, second side, and the floor below both. */
 export type SideIndex = 0 | 1 | 2;
@@ -49,6 +52,8 @@ export interface Comparison {
   readonly cluster?: ClusterShape;
   /** In each node of Millrace. Present if there are several. */
   readonly brokers?: number;
+  /** Present if a broker was started here. */
+  readonly disk?: DiskFacts;
   readonly sides: readonly [SideFacts, SideFacts];
   /** Measured in the same rounds; null: there is none for this load or on this machine. */
   readonly floor: SideFacts | null;
@@ -79,6 +84,8 @@ export interface CompareOptions {
   readonly onSlice: (slice: Slice, pairs: number) => void;
   readonly pairs: number;
   readonly firstWarmupMs: number;
+  /** Why the comparison had to end, if it had to. It then returns what it has, even without a pair. */
+  readonly endedBy?: () => string | null;
   readonly rule: RejectRule;
 }
 
@@ -89,11 +96,11 @@ const ROUNDS_PER_PAIR = 3;
 export async function compareSides(options: CompareOptions): Promise<Comparison> {
   const { plan, sides, floor, measure, pairs: pairsWanted, rule } = options;
   const { warmupMs, durationMs } = plan;
-  for (const side of [0, 1] as const) await measure(side, { warmupMs: 0, durationMs: options.firstWarmupMs });
   const order: readonly SideIndex[] = floor === null ? [0, 1] : [0, 1, FLOOR];
   let slices: readonly Slice[] = [];
   let failure: string | null = null;
   try {
+    for (const side of [0, 1] as const) await measure(side, { warmupMs: 0, durationMs: options.firstWarmupMs });
     for (let round = 0; round < pairsWanted * ROUNDS_PER_PAIR; round++) {
       for (const side of round % 2 === 0 ? order : order.toReversed()) {
         await options.touchMemory();
@@ -105,8 +112,9 @@ export async function compareSides(options: CompareOptions): Promise<Comparison>
       if (pairsOf(slices, [0, 1]).length >= pairsWanted) break;
     }
   } catch (error) {
-    if (!(error instanceof Error) || errorFreePairs(slices) === 0) throw error;
-    failure = error.message;
+    failure = options.endedBy?.() ?? null;
+    if (failure === null && (!(error instanceof Error) || errorFreePairs(slices) === 0)) throw error;
+    failure ??= (error as Error).message;
   }
   const pairs = pairsOf(slices, [0, 1]).length;
   const isNoisy = pairs < Math.min(pairsWanted, INTERVAL_COUNT_MIN) && errorFreePairs(slices) > pairs;
@@ -177,8 +185,12 @@ export function ruleText({ stealShareMax, foreignShareMax, slowerShareMax }: Rej
 }
 
 export function reasonToThrowOut(result: LoadResult, rule: RejectRule): string | null {
-  const { check, usage, seconds } = result;
-  if (check.problem !== null) return check.problem;
+  return result.check.problem ?? noiseOf(result, rule);
+}
+
+/** What else took too much of the processors' time; null: nothing did. */
+export function noiseOf(result: CpuWindow, rule: NoiseRule): string | null {
+  const { usage, seconds } = result;
   const time = seconds * usage.processors;
   const steal = (usage.stealSeconds ?? 0) / time;
   if (steal > rule.stealShareMax) return `steal ${shortNumber(steal * 100)} %`;
@@ -212,9 +224,9 @@ const TOUCH_STEP = 64 * 2 ** 20;
  * Lets a process of its own touch memory and end. On a virtual machine the first touch of a page that the
  * host has not backed costs seconds a GiB, which whoever writes first would pay.
  */
-export async function touchMemory(host: ProcessHost, machine: MachineWatch): Promise<void> {
+export async function touchMemory(host: ProcessHost, machine: MachineWatch, bytesMax = TOUCHED_BYTES): Promise<void> {
   const available = Math.max(0, machine.memoryAvailableBytes());
-  const steps = Math.floor(Math.min(TOUCHED_BYTES, available * TOUCHED_SHARE) / TOUCH_STEP);
+  const steps = Math.floor(Math.min(bytesMax, available * TOUCHED_SHARE) / TOUCH_STEP);
   if (steps === 0) return;
   const script = `const kept = []; for (let step = 0; step < ${steps}; step++) ` +
     `kept.push(new Uint8Array(${TOUCH_STEP}).fill(1));`;

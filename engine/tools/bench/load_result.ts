@@ -71,6 +71,15 @@ export interface RunFacts {
   readonly conditions: MachineConditions;
 }
 
+/** Who used the processors during so many seconds. */
+export interface CpuWindow {
+  readonly seconds: number;
+  readonly usage: Pick<
+    Usage,
+    "busySeconds" | "stealSeconds" | "brokerCpuSeconds" | "generatorCpuSeconds" | "processors"
+  >;
+}
+
 /** What people compare. NaN: not measured. */
 export interface Figures {
   readonly recordsPerSecond: number;
@@ -89,7 +98,7 @@ export interface Figures {
 }
 
 /** Share of all processors' time that went to others; 0 where the broker's own cannot be told apart. */
-export function foreignShare({ usage, seconds }: LoadResult): number {
+export function foreignShare({ usage, seconds }: CpuWindow): number {
   const { busySeconds, brokerCpuSeconds, generatorCpuSeconds, processors } = usage;
   if (busySeconds === null || brokerCpuSeconds === null) return 0;
   return Math.max(0, busySeconds - brokerCpuSeconds - generatorCpuSeconds) / (seconds * processors);

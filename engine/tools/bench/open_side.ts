@@ -18,6 +18,10 @@ const STARTED_SIDES = Object.keys(STARTS);
 export const SIDES_ADVICE =
   `give the address of a broker, HOST:PORT, or ${STARTED_SIDES.join(", ")} to start one`;
 
+export function isStartedHere(text: string): boolean {
+  return Object.hasOwn(STARTS, text);
+}
+
 /** Throws UsageError for a text that is neither a name nor an address. */
 export function checkSide(text: string): void {
   if (Object.hasOwn(STARTS, text)) return;

@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, wr
 import { createServer } from "node:net";
 import { homedir, tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { isInPath, spawnProgram } from "../../io/bun/programs.ts";
+import { isInPath, spawnProgram, writeToProgram } from "../../io/bun/programs.ts";
 import type { Program } from "../../io/bun/programs.ts";
 import { OutputFile } from "../../io/system/output_file.ts";
 
@@ -14,11 +14,13 @@ export interface ChildProgram {
   readonly hasExited: boolean;
   readonly exited: Promise<number>;
   signal(name: "SIGTERM" | "SIGKILL"): void;
+  /** Only if it was started with a pipe. */
+  write(text: string): void;
 }
 
 /** Other programs on this machine, and the files that they need. */
 export interface ProcessHost {
-  start(command: readonly string[]): ChildProgram;
+  start(command: readonly string[], stdin?: "ignore" | "pipe"): ChildProgram;
   has(program: string): boolean;
   /** Names in a folder; empty when it is not there. */
   list(path: string): string[];
@@ -47,10 +49,18 @@ export class SystemProcessHost implements ProcessHost {
   readonly isLinux = process.platform === "linux";
   readonly #directories = new Set<string>();
   readonly #running = new Set<Program>();
+  readonly #parent: string;
+  #isAbandoned = false;
 
-  start(command: readonly string[]): ChildProgram {
+  /** `parent` holds the directories that it makes. */
+  constructor(parent: string = tmpdir()) {
+    this.#parent = parent;
+  }
+
+  start(command: readonly string[], stdin: "ignore" | "pipe" = "ignore"): ChildProgram {
+    this.#requireInUse();
     const printed = new OutputFile();
-    const child = spawnInto(printed, command);
+    const child = spawnInto(printed, command, stdin);
     this.#running.add(child);
     let output = "";
     const readOutput = (): string => (output = (output + printed.readMore()).slice(-OUTPUT_KEPT));
@@ -70,6 +80,7 @@ export class SystemProcessHost implements ProcessHost {
       },
       exited,
       signal: (name) => child.kill(name),
+      write: (text) => writeToProgram(child, text),
     };
   }
 
@@ -86,12 +97,14 @@ export class SystemProcessHost implements ProcessHost {
   }
 
   newDirectory(name: string): string {
-    const path = mkdtempSync(join(tmpdir(), `millrace-bench-${name}-`));
+    this.#requireInUse();
+    const path = mkdtempSync(join(this.#parent, `millrace-bench-${name}-`));
     this.#directories.add(path);
     return path;
   }
 
   writeFile(path: string, content: string | Uint8Array): void {
+    this.#requireInUse();
     mkdirSync(dirname(path), { recursive: true });
     writeFileSync(path, content);
   }
@@ -107,11 +120,17 @@ export class SystemProcessHost implements ProcessHost {
 
   /** This process ends: so do the programs that still run, and the directories go. */
   abandon(): void {
+    this.#isAbandoned = true;
     for (const child of this.#running) child.kill("SIGKILL");
     for (const path of this.#directories) {
       rmSync(path, { recursive: true, force: true, maxRetries: REMOVALS_MAX });
     }
     this.#directories.clear();
+  }
+
+  /** Work that was given up at a time limit goes on for a moment, and must leave nothing new behind. */
+  #requireInUse(): void {
+    if (this.#isAbandoned) throw new Error("the benchmark has ended");
   }
 
   freePort(): Promise<number> {
@@ -134,10 +153,10 @@ function listenBriefly(wanted: number): Promise<number> {
   });
 }
 
-function spawnInto(printed: OutputFile, command: readonly string[]): Program {
+function spawnInto(printed: OutputFile, command: readonly string[], stdin: "ignore" | "pipe"): Program {
   const { descriptor } = printed;
   try {
-    return spawnProgram(command, descriptor, descriptor);
+    return spawnProgram(command, descriptor, descriptor, stdin);
   } catch (error) {
     printed.close(); // there is no such program
     throw error;

@@ -3,9 +3,10 @@ import { brokerLines } from "./machine_brokers.ts";
 import { FLOOR, ruleText, usedSlices } from "./compare.ts";
 import type { Comparison, SideFacts, SideIndex, Slice } from "./compare.ts";
 import { conditionNotes } from "./conditions_text.ts";
+import { diskLines } from "./disk_facts.ts";
 import { figuresOf } from "./load_result.ts";
 import type { Figures, LoadResult, RunFacts } from "./load_result.ts";
-import { machineText, planText } from "./report_text.ts";
+import { alignedLines, machineText, planText } from "./report_text.ts";
 import { hasBounds, median } from "./statistics.ts";
 import type { Interval } from "./statistics.ts";
 import { bytesText, shortNumber } from "../shell/units.ts";
@@ -113,11 +114,10 @@ export function sliceText(comparison: Pick<Comparison, "sides" | "floor">, slice
 }
 
 export function compareText(comparison: Comparison, facts: RunFacts): string {
-  const head = comparedHead(comparison);
-  const rows = [head, ...comparedRows(comparison)];
-  const widths = head.map((_, column) => Math.max(...rows.map((row) => row[column]!.length)));
-  const table = rows.map((row) => row.map((cell, column) =>
-    column === 0 ? cell.padEnd(widths[0]!) : cell.padStart(widths[column]!)).join("  "));
+  const rows = comparedRows(comparison);
+  const table = rows.length > 0
+    ? alignedLines([comparedHead(comparison), ...rows])
+    : ["No pair counts, so there is no ratio.", ...comparison.slices.map((one) => sliceText(comparison, one))];
   const [one, other] = comparison.sides;
   return [
     `A is ${one.name}, B is ${other.name}`,
@@ -133,6 +133,7 @@ export function compareText(comparison: Comparison, facts: RunFacts): string {
     ...sideLines(comparison),
     countText(comparison),
     ruleText(comparison.rule),
+    ...diskLines(comparison.disk),
     machineText(facts),
     ...conditionNotes(facts.conditions).map((note) => `note: ${note}`),
     `millrace ${facts.version}, ${facts.startedAt}, seed ${comparison.plan.seed}: ${facts.commandLine}`,

@@ -2,6 +2,7 @@ import { clusterLines } from "./cluster_shape.ts";
 import { brokerLines } from "./machine_brokers.ts";
 import { ruleText, usedSlices } from "./compare.ts";
 import type { Comparison, SideIndex } from "./compare.ts";
+import { diskLines } from "./disk_facts.ts";
 import { figuresOf } from "./load_result.ts";
 import type { Figures, LoadResult, RunFacts } from "./load_result.ts";
 import { detailsHtml, htmlPage, paragraph, plotsHtml, tableHtml, tilesHtml } from "./page.ts";
@@ -32,6 +33,7 @@ export function compareHtml(comparison: Comparison, facts: RunFacts): string {
     paragraph(planText(comparison.plan)),
     ...[...clusterLines(comparison.cluster), ...brokerLines(comparison.brokers)].map((line) => paragraph(line)),
     paragraph(`A is ${one.name}, B is ${other.name}. ${machineText(facts)}.`),
+    ...diskLines(comparison.disk).map((line) => paragraph(line)),
     plotsHtml([
       roundsPlot(comparison, names),
       latencyOf(middle),

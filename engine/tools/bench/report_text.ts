@@ -101,6 +101,13 @@ function checkText({ check, plan }: LoadResult): string {
   return `${requests}, all acknowledged; their ${records} records are there`;
 }
 
+/** A table: the first column is aligned to the left, and the others to the right. */
+export function alignedLines(rows: readonly (readonly string[])[]): string[] {
+  const widths = rows[0]!.map((_, column) => Math.max(...rows.map((row) => row[column]!.length)));
+  return rows.map((row) => row.map((cell, column) =>
+    column === 0 ? cell.padEnd(widths[0]!) : cell.padStart(widths[column]!)).join("  "));
+}
+
 export function machineText({ machine, conditions }: RunFacts): string {
   const known = conditionsText(conditions);
   const size = `${counted(machine.processors, "processor")}, ${bytesText(machine.memoryBytes)}`;

@@ -1,6 +1,7 @@
 import { Cluster } from "../../cluster/client/cluster.ts";
 import { pause } from "../../io/clock.ts";
 import type { Clock } from "../../io/clock.ts";
+import type { DelayProxy } from "../../io/system/delay_proxy.ts";
 import { PortRuns, brokerFlags } from "./machine_brokers.ts";
 import type { ChildProgram, ProcessHost } from "./process_host.ts";
 import { processTree } from "./process_tree.ts";
@@ -18,6 +19,8 @@ export interface Side {
   readonly program: ChildProgram | null;
   /** The processes of a cluster, or of a node with several brokers, that was started here. */
   readonly nodePids?: readonly number[];
+  /** Of a cluster with a round trip. */
+  readonly proxy?: DelayProxy;
   /** It syncs as it was told at its start: topics need not say so, and cannot. */
   readonly flushesAsStarted: boolean;
   /** Topic configs that it does not know. */
@@ -34,6 +37,8 @@ export interface StartOptions {
   readonly brokers?: number;
   readonly kafkaLibs: string | null;
   readonly flush: "os" | "commit";
+  /** In place of MATCHED_PROPERTIES. */
+  readonly properties?: Readonly<Record<string, string>>;
   /** Says what takes long. */
   readonly tell: (line: string) => void;
 }
@@ -49,10 +54,10 @@ export const MATCHED_PROPERTIES: Readonly<Record<string, string>> = {
 };
 
 export async function startMillrace(options: StartOptions): Promise<Side> {
-  const { host, millrace, flush, brokers = 1 } = options;
+  const { host, millrace, flush, brokers = 1, properties = MATCHED_PROPERTIES } = options;
   const dir = host.newDirectory("millrace");
   const port = await new PortRuns(host).take(brokers);
-  const sets = Object.entries(MATCHED_PROPERTIES).flatMap(([name, value]) => ["--set", `${name}=${value}`]);
+  const sets = Object.entries(properties).flatMap(([name, value]) => ["--set", `${name}=${value}`]);
   const command = [
     ...millrace, "serve", "--port", String(port), "--dir", `${dir}/data`, "--flush", flush,
     "--log-level", "error", ...sets, ...brokerFlags(brokers),

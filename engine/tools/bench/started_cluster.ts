@@ -1,5 +1,6 @@
 /** Starts a cluster of Millrace or Apache Kafka on this machine. Every node is both broker and controller. */
 import { formatProperties } from "../../core/config/properties.ts";
+import { allOf } from "../../io/async/wait.ts";
 import { startDelayProxy } from "../../io/system/delay_proxy.ts";
 import type { DelayProxy } from "../../io/system/delay_proxy.ts";
 import type { ClusterShape } from "./cluster_shape.ts";
@@ -47,10 +48,11 @@ export async function startCluster(name: string, shape: ClusterShape, options: S
       Array.from({ length: brokers }, (_, at) => ({ from: advertisedPort + at, to: port + at })),
     );
     if (shape.rttMs > 0) proxy = await startDelayProxy(routes, shape.rttMs);
-    for (const node of nodes) {
-      host.writeFile(node.file, propertiesOf(node, nodes, shape));
+    const format = async (node: Node): Promise<void> => {
+      host.writeFile(node.file, propertiesOf(node, nodes, shape, options));
       await runToEnd(host, commands.format(node.file), `node ${node.id} of ${name} could not be formatted`);
-    }
+    };
+    await allOf(nodes.map(format));
     const startedAt = clock.monotonicMs();
     for (const { file } of nodes) programs.push(host.start(commands.serve(file)));
     for (const { port } of nodes) await ready(name, programs, `127.0.0.1:${port}`, clock, nodes.length * brokers);
@@ -61,6 +63,7 @@ export async function startCluster(name: string, shape: ClusterShape, options: S
       startMs: clock.monotonicMs() - startedAt,
       program: programs[0]!,
       nodePids: programs.flatMap(({ pid }) => processTree(pid)),
+      ...(proxy !== null && { proxy }),
       flushesAsStarted: false,
       refusedConfigs: [],
       stop,
@@ -96,7 +99,7 @@ async function planNodes(host: ProcessHost, shape: ClusterShape, brokers: number
   return nodes;
 }
 
-function propertiesOf(node: Node, nodes: readonly Node[], shape: ClusterShape): string {
+function propertiesOf(node: Node, nodes: readonly Node[], shape: ClusterShape, options: StartOptions): string {
   return formatProperties(
     Object.entries({
       "process.roles": "broker,controller",
@@ -109,7 +112,7 @@ function propertiesOf(node: Node, nodes: readonly Node[], shape: ClusterShape): 
       "min.insync.replicas": String(shape.minInSyncReplicas),
       // All nodes advertise the same host, which would make them one machine.
       ...(node.brokers > 1 && { "machine.name": `node-${node.id}` }),
-      ...MATCHED_PROPERTIES,
+      ...(options.properties ?? MATCHED_PROPERTIES),
     }),
   );
 }

@@ -39,7 +39,7 @@ test("a consumer brings its producer", () => {
 
 test("a tool that runs for a fixed time says how many records it read", () => {
   const [producer, consumer] = chooseTools(TOOLS, ["rdkafka-consumer"]);
-  const job = { servers: "", topic: "", partitions: 1, records: 7 };
+  const job = { servers: "", topic: "", partitions: 1, records: 7, seconds: 5 };
   const output = "% 5 messages (5120 bytes) consumed in 1000ms\n% 30 messages (30720 bytes) consumed in 5001ms\n";
   expect([recordsIn(output, producer!, job), recordsIn(output, consumer!, job)]).toEqual([7, 30]);
 });

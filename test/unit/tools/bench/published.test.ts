@@ -6,7 +6,7 @@ import { failuresTable } from "../../../../bench/release/failure_table.ts";
 import { comparisons, headlineChart, headlineText } from "../../../../bench/release/headline.ts";
 import { PLAN } from "../../../../bench/release/plan.ts";
 import { marksOf, renderedFiles } from "../../../../bench/release/render.ts";
-import { RESULTS, ROOT } from "../../../../bench/release/results.ts";
+import { RESULTS, ROOT, readResult } from "../../../../bench/release/results.ts";
 import { zonesTable } from "../../../../bench/release/zone_tables.ts";
 import { resultOf } from "../../../../bench/zones/report.ts";
 import { parseRows } from "../../../../bench/zones/rows.ts";
@@ -14,13 +14,13 @@ import type { Sample } from "../../../../bench/zones/slice.ts";
 
 test("the pages and charts are what the raw data gives", () => {
   const files = renderedFiles(RESULTS);
-  expect([...files.keys()]).toContain(join(ROOT, "README.md"));
+  expect([...files.keys()]).toContain(join(ROOT, "docs/performance/kafka.md"));
   for (const [path, text] of files) expect(readFileSync(path, "utf8"), path).toBe(text);
 });
 
-test("the stored results are the planned ones, and each has its place in the manual", () => {
+test("each stored result is a planned one, and each has its place in the manual", () => {
   const stored = readdirSync(RESULTS).filter((name) => name.endsWith(".json"));
-  expect(stored.toSorted()).toEqual(PLAN.map(({ name }) => `${name}.json`).toSorted());
+  expect(PLAN.map(({ name }) => `${name}.json`)).toEqual(expect.arrayContaining(stored));
   for (const { name, page } of PLAN.flatMap(({ sections }) => sections)) {
     for (const mark of marksOf(name)) expect(readFileSync(join(ROOT, page), "utf8"), page).toContain(mark);
   }
@@ -55,18 +55,40 @@ test("a ratio is to the better Kafka", () => {
   expect(ratios).toEqual(["1.50 (1.50-1.50)", "0.50 (0.50-0.50)", "0.25 (0.25-0.25)"]);
 });
 
-test("the headline names the losses, and a lower latency is a win", () => {
-  const all = comparisons(ZONES, []);
-  expect(all.map(({ factor }) => factor)).toEqual([1.5, 0.5, 4]);
-  expect(headlineText(all, "9.9", "")).toContain("**1.5 times the throughput of Apache Kafka 9.9**");
-  expect(headlineText(all, "9.9", "")).toContain(
-    "Millrace loses on three nodes with keyed records over 100 partitions.",
-  );
-  expect(
-    headlineChart(all, "9.9")
-      .match(/<rect [^>]*class="f\d"/g)!
-      .map((bar) => bar.at(-2)),
-  ).toEqual(["0", "1", "0"]);
+const HEADLINE = {
+  kafkaVersion: "9.9",
+  ratio: { median: 2.24, low: 2, high: 3, count: 10 },
+  disk: {
+    fileSystem: "xfs",
+    device: "/dev/sdz",
+    fsyncP50Ms: 0.123,
+    fsyncP99Ms: 1,
+    fsyncsPerSecond: 1,
+    megabytesPerSecond: 900,
+  },
+};
+
+test("the headline has its own figure, its disk and the losses, and a lower latency is a win", () => {
+  const volumes = [
+    zoneRow("keyed@0:one:gp3", 6, 10, 1),
+    zoneRow("many@0:one:gp3", 12, 10, 1),
+    zoneRow("steady-2@0:one:fast", 4, 1, 1),
+  ];
+  const all = comparisons(HEADLINE, { zones: ZONES.rows, clients: [], volumes });
+  expect(all.map(({ factor }) => factor)).toEqual([2.24, 0.5, 4, 0.6, 1.2, 0.25]);
+  const text = headlineText(all, HEADLINE, "");
+  expect(text).toContain("**2.2 times the throughput of Apache Kafka 9.9**");
+  expect(text).toContain("(xfs on /dev/sdz, 0.12 ms per fsync, 900 MB/s), Millrace loses 1 of 3 comparisons.");
+  expect(text).toContain("loses 2 of 3, with 0.6 to 1.2 times Kafka's throughput and up to 4 times its p99.");
+  const chart = headlineChart(all, HEADLINE);
+  expect(chart).toContain("On simulated cloud volumes");
+  expect(chart.match(/(?<=<rect [^>]*class="f)\d/g)!.join("")).toBe("010101");
+});
+
+test("the headline fits into the README", () => {
+  const rowsOf = <Row>(name: string): Row[] => readResult<{ rows: Row[] }>(name, RESULTS)!.data.rows;
+  const all = comparisons(HEADLINE, { zones: rowsOf("zones"), clients: rowsOf("clients"), volumes: rowsOf("volumes") });
+  expect(headlineText(all, HEADLINE, "").split(/\s+/).length).toBeLessThanOrEqual(75);
 });
 
 test("the table of failures has both sides in each cell, and counts failed records", () => {

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { isWarm } from "../../../../bench/load/warming.ts";
+import { isWarm } from "../../../../engine/tools/bench/jit_warm_up.ts";
 
 const times = (byThread: Record<string, number>) => new Map(Object.entries(byThread));
 

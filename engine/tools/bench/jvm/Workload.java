@@ -1,4 +1,4 @@
-package zones;
+package jvm;
 
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
@@ -9,8 +9,6 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
-import jvm.Latencies;
-import jvm.Request;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
@@ -18,10 +16,10 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
-/** Runs Kafka's clients for clients.ts. A request is "start" with settings, or another verb of `main`. */
+/** Runs Kafka's clients for java_load.ts. A request is "start" with settings, or another verb of `main`. */
 public class Workload {
   private static final long WAIT_MS_MAX = 90_000;
-  /** Compressed loads cut their values from this, because one repeated value would compress to nearly nothing. */
+  /** Compressed loads take their values from this, because one repeated value would compress to nearly nothing. */
   private static final byte[] EVENTS = jsonEvents(4 << 20);
 
   private static Workload load;

@@ -5,7 +5,7 @@ import java.io.InputStreamReader;
 import java.util.HashMap;
 import java.util.Map;
 
-/** A line from driver.ts: a verb and KEY=VALUE pairs, separated by tabs. Keys with a dot are client properties. */
+/** A line from java_driver.ts: a verb and KEY=VALUE pairs, separated by tabs. Keys with a dot are client properties. */
 public record Request(String verb, Map<String, String> settings, Map<String, Object> properties) {
   public interface Handler {
     String reply(Request request) throws Exception;
