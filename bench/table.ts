@@ -3,14 +3,14 @@ import type { Interval } from "../engine/tools/bench/statistics.ts";
 import { shortNumber } from "../engine/tools/shell/units.ts";
 
 export interface Table {
-  readonly head: readonly string[];
+  readonly header: readonly string[];
   readonly rows: readonly (readonly string[])[];
 }
 
-export function markdownTable(head: Table["head"], rows: Table["rows"]): string {
+export function markdownTable(header: Table["header"], rows: Table["rows"]): string {
   const line = (cells: readonly string[]): string => `| ${cells.join(" | ")} |`;
-  const rule = `|${head.map((_, column) => (column === 0 ? "---" : "---:")).join("|")}|`;
-  return [line(head), rule, ...rows.map(line)].join("\n");
+  const rule = `|${header.map((_, column) => (column === 0 ? "---" : "---:")).join("|")}|`;
+  return [line(header), rule, ...rows.map(line)].join("\n");
 }
 
 /** The bounds are left out where too few rounds support them. */

@@ -34,7 +34,7 @@ export interface ClientRow {
 
 export const SIDE_NAMES = { commit: "Millrace", os: "Millrace, `--flush os`", kafka: "Apache Kafka" } as const;
 
-const HEAD = ["", "result", "ratio", "broker CPU, s/GiB", "CPU ratio", "event loop, s/GiB"];
+const HEADER = ["", "result", "ratio", "broker CPU, s/GiB", "CPU ratio", "event loop, s/GiB"];
 
 export function medianOf({ samples }: SideSamples, figure: keyof Sample): number {
   return median(samples.map((sample) => sample[figure]));
@@ -47,7 +47,7 @@ export function isColdKafka({ isWarm, name }: SideSamples): boolean {
 /** Medians, and their ratios to the peer's. */
 export function clientsTable(rows: readonly ClientRow[]): string {
   return markdownTable(
-    HEAD,
+    HEADER,
     rows.flatMap(({ nodes, sides, title, unit }) => [
       [
         `**${title}, ${nodes === 1 ? "one node" : "three nodes"}**, ${sides[0]!.samples.length} rounds`,

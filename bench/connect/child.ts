@@ -14,15 +14,15 @@ const FOLLOWER_COUNT = 10_000;
 const [scenario, side, address, ...command] = process.argv.slice(2) as [string, string, string, ...string[]];
 const url = `kafka://${address}`;
 
-/** Resolves to the records per second of `lanes` loops, and this process's microseconds of CPU time for a record. */
-async function rateOf(lanes: number, records: number, step: () => Promise<unknown>): Promise<number[]> {
+/** Resolves to the records per second of `concurrency` loops, and this process's microseconds of CPU time for a record. */
+async function rateOf(concurrency: number, records: number, step: () => Promise<unknown>): Promise<number[]> {
   const during = async (ms: number): Promise<number[]> => {
     const [startMs, before] = [performance.now(), process.cpuUsage()];
     let count = 0;
-    const lane = async (): Promise<void> => {
+    const loop = async (): Promise<void> => {
       for (; performance.now() - startMs < ms; count += records) await step();
     };
-    await Promise.all(Array.from({ length: lanes }, lane));
+    await Promise.all(Array.from({ length: concurrency }, loop));
     const after = process.cpuUsage();
     const cpu = after.user + after.system - before.user - before.system;
     return [(count / (performance.now() - startMs)) * 1_000, cpu / count];
@@ -43,12 +43,12 @@ async function medianMs(step: () => Promise<unknown>): Promise<number> {
   return median(times.slice(3));
 }
 
-async function writing(lanes: number, records: number): Promise<number[]> {
+async function writing(concurrency: number, records: number): Promise<number[]> {
   const name = crypto.randomUUID();
   const db = await connect(url);
   await db.topic(name);
   const client = await CLIENTS[side]!(address, name);
-  const figures = await rateOf(lanes, records, () => client.append(records));
+  const figures = await rateOf(concurrency, records, () => client.append(records));
   await db.deleteTopic(name);
   return figures;
 }

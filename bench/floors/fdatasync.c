@@ -1,5 +1,5 @@
 /*
- * Floor of a durable acknowledgement: append 1 KiB to a preallocated file, fdatasync, again; one at a
+ * Baseline of a durable acknowledgement: append 1 KiB to a preallocated file, fdatasync, again; one at a
  * time. Nothing durable with one request in flight can be faster on the same device.
  *
  *   fdatasync --dir DIR [--bytes 1024] [--file-bytes 67108864] [--duration-ms 2000] [--prepare fallocate]
@@ -32,7 +32,7 @@ int main(int count, char **arguments) {
   off_t size = number_option(count, arguments, "file-bytes", 64 << 20);
   uint64_t duration = (uint64_t)number_option(count, arguments, "duration-ms", 2000) * 1000000u;
   char path[4096];
-  snprintf(path, sizeof path, "%s/floor-fdatasync.log", option(count, arguments, "dir", "/tmp"));
+  snprintf(path, sizeof path, "%s/baseline-fdatasync.log", option(count, arguments, "dir", "/tmp"));
   int fd = open(path, O_CREAT | O_TRUNC | O_RDWR, 0644);
   if (fd < 0) die("%s: %s", path, strerror(errno));
   prepare(fd, option(count, arguments, "prepare", "fallocate"), size);

@@ -1,5 +1,5 @@
 /*
- * Floor of fetch: one epoll loop, or one a thread: each request is answered with one batch of a file that
+ * Baseline of fetch: one epoll loop, or one a thread: each request is served with one batch of a file that
  * lies in the page cache, by sendfile; no index lookup, no sessions, no waiting.
  *
  *   fetch --dir DIR --batch-bytes N --value-bytes N --batches N [--port 0] [--send-buffer 262144]
@@ -7,7 +7,7 @@
  *
  * The socket buffer is small: the autotuned one of megabytes falls out of the processor's cache.
  * --batch-file: an encoded batch to store instead of one of --batch-bytes and --value-bytes.
- * --way pread answers with one pread and one send instead: for small answers the cheaper floor.
+ * --way pread responds with one pread and one send instead: for small responses the cheaper baseline.
  */
 #define _GNU_SOURCE
 #include "server.h"
@@ -15,13 +15,13 @@
 #include <pthread.h>
 #include <sys/sendfile.h>
 
-enum { HEAD_MAX = 512, TAIL_BYTES = 3, THREADS_MAX = 64 };
+enum { HEADER_MAX = 512, TAIL_BYTES = 3, THREADS_MAX = 64 };
 
 typedef struct {
   int fd;
   uint8_t in[1024];
   size_t in_have;
-  uint8_t *out; /* head, and for --way pread also the batch and the tail */
+  uint8_t *out; /* header, and for --way pread also the batch and the tail */
   size_t out_have, out_sent;
   off_t file_at;
   size_t file_left;
@@ -51,7 +51,7 @@ static void fill_store(const char *directory, const char *batch_file, uint32_t v
   store.batch_bytes = batch.size;
   store.records = batch.records;
   char path[4096];
-  snprintf(path, sizeof path, "%s/floor-fetch.log", directory);
+  snprintf(path, sizeof path, "%s/baseline-fetch.log", directory);
   store.fd = open(path, O_CREAT | O_TRUNC | O_RDWR, 0644);
   if (store.fd < 0) die("%s: %s", path, strerror(errno));
   for (uint64_t i = 0; i < store.batches; i++) {
@@ -63,7 +63,7 @@ static void fill_store(const char *directory, const char *batch_file, uint32_t v
   free(batch.bytes);
 }
 
-/* Writes the head of the answer and plans the rest. `frame` is what follows the request's length. */
+/* Writes the header of the response and plans the rest. `frame` is what follows the request's length. */
 static void plan(Connection *connection, const uint8_t *frame) {
   int version = get16(frame + 2);
   int flexible = version >= FETCH_FLEXIBLE;
@@ -127,11 +127,11 @@ static void plan(Connection *connection, const uint8_t *frame) {
     out += 12;
   }
   connection->tail_left = flexible ? TAIL_BYTES : 0;
-  size_t head = (size_t)(out - connection->out);
-  put32(connection->out, (uint32_t)(head - 4 + store.batch_bytes + (size_t)connection->tail_left));
+  size_t header = (size_t)(out - connection->out);
+  put32(connection->out, (uint32_t)(header - 4 + store.batch_bytes + (size_t)connection->tail_left));
   connection->file_at = (off_t)(index * store.batch_bytes);
   connection->file_left = store.batch_bytes;
-  connection->out_have = head;
+  connection->out_have = header;
   connection->out_sent = 0;
   if (store.by_pread) {
     if (pread(store.fd, out, store.batch_bytes, connection->file_at) != (ssize_t)store.batch_bytes) {
@@ -144,8 +144,8 @@ static void plan(Connection *connection, const uint8_t *frame) {
   }
 }
 
-/* 1 when the answer went out whole, 0 when the socket is full, -1 when the peer is gone. */
-static int send_answer(Connection *connection) {
+/* 1 when the response went out whole, 0 when the socket is full, -1 when the peer is gone. */
+static int send_response(Connection *connection) {
   static const uint8_t tail[TAIL_BYTES];
   while (connection->out_sent < connection->out_have) {
     ssize_t sent = send(connection->fd, connection->out + connection->out_sent,
@@ -172,10 +172,10 @@ static int is_idle(const Connection *connection) {
          connection->tail_left == 0;
 }
 
-/* Requests are served one after another; a reader sends the next after it has the answer. */
+/* Requests are served one after another; a reader sends the next after it has the response. */
 static int serve(Connection *connection) {
   if (!is_idle(connection)) {
-    int sent = send_answer(connection);
+    int sent = send_response(connection);
     if (sent <= 0) return sent;
   }
   for (;;) {
@@ -191,7 +191,7 @@ static int serve(Connection *connection) {
     plan(connection, connection->in + 4);
     connection->in_have -= frame;
     memmove(connection->in, connection->in + frame, connection->in_have);
-    int sent = send_answer(connection);
+    int sent = send_response(connection);
     if (sent <= 0 || connection->in_have == 0) return sent < 0 ? -1 : 0;
   }
 }
@@ -211,7 +211,7 @@ static void accept_connection(void) {
   }
   Connection *connection = calloc(1, sizeof *connection);
   connection->fd = fd;
-  connection->out = malloc(HEAD_MAX + TAIL_BYTES + (store.by_pread ? store.batch_bytes : 0));
+  connection->out = malloc(HEADER_MAX + TAIL_BYTES + (store.by_pread ? store.batch_bytes : 0));
   struct epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLET, .data.ptr = connection};
   epoll_ctl(loops.epolls[accepted++ % loops.threads], EPOLL_CTL_ADD, fd, &event);
 }

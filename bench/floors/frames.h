@@ -1,5 +1,5 @@
 /*
- * The little of the Kafka protocol that floors and generator share: big-endian fields, a record
+ * The little of the Kafka protocol that baselines and generator share: big-endian fields, a record
  * batch (format 2) of equal records, and where the records lie in a Produce request.
  */
 #ifndef BENCH_FRAMES_H
@@ -110,16 +110,16 @@ static inline const uint8_t *get_uvarint(const uint8_t *at, uint32_t *value) {
 
 /* One record with a null key, no headers and `value_bytes` of noise; returns its size. */
 static size_t put_record(uint8_t *at, uint32_t offset_delta, uint32_t value_bytes, uint64_t *noise) {
-  uint8_t head[16];
-  size_t head_size = 0;
-  head[head_size++] = 0; /* attributes */
-  head[head_size++] = 0; /* timestamp delta */
-  head_size += put_varint(head + head_size, (int32_t)offset_delta);
-  head_size += put_varint(head + head_size, -1); /* null key */
-  head_size += put_varint(head + head_size, (int32_t)value_bytes);
-  size_t size = put_varint(at, (int32_t)(head_size + value_bytes + 1));
-  memcpy(at + size, head, head_size);
-  size += head_size;
+  uint8_t header[16];
+  size_t header_size = 0;
+  header[header_size++] = 0; /* attributes */
+  header[header_size++] = 0; /* timestamp delta */
+  header_size += put_varint(header + header_size, (int32_t)offset_delta);
+  header_size += put_varint(header + header_size, -1); /* null key */
+  header_size += put_varint(header + header_size, (int32_t)value_bytes);
+  size_t size = put_varint(at, (int32_t)(header_size + value_bytes + 1));
+  memcpy(at + size, header, header_size);
+  size += header_size;
   for (uint32_t i = 0; i < value_bytes; i++) {
     *noise ^= *noise << 13;
     *noise ^= *noise >> 7;

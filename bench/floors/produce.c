@@ -1,12 +1,12 @@
 /*
- * Floor of produce: one thread, one epoll loop: recv, CRC-32C of each batch, pwrite to a file in the
- * page cache, an answer per request. No index, no offsets stamped, no copies beside the kernel's.
+ * Baseline of produce: one thread, one epoll loop: recv, CRC-32C of each batch, pwrite to a file in the
+ * page cache, a response per request. No index, no offsets stamped, no copies other than the kernel's.
  * A broker cannot do less on one thread and keep the promise that a stored batch was whole.
  *
  *   produce --dir DIR [--port 0] [--segment-bytes 67108864] [--error CODE] [--write 0]
  *
  * Files are rolled at segment-bytes and the oldest of four is removed, as retention would, so
- * that the page cache is written fresh like a broker's and does not grow. --error answers every
+ * that the page cache is written fresh like a broker's and does not grow. --error responds to every
  * request with that code: a way to see that the generator notices. --write 0 leaves the file out.
  */
 #define _GNU_SOURCE
@@ -14,15 +14,15 @@
 
 #include <sys/uio.h>
 
-enum { RECEIVE_BYTES = 256 * 1024, ANSWERS_BYTES = 512 * 1024, SEGMENTS_KEPT = 4 };
+enum { RECEIVE_BYTES = 256 * 1024, RESPONSES_BYTES = 512 * 1024, SEGMENTS_KEPT = 4 };
 
 typedef struct {
   int fd;
   uint8_t *bytes;
   size_t capacity;
   size_t have;
-  uint8_t *answers;
-  size_t answers_have, answers_sent;
+  uint8_t *responses;
+  size_t responses_have, responses_sent;
 } Connection;
 
 static struct {
@@ -33,7 +33,7 @@ static struct {
 } store;
 
 static void segment_path(char *path, size_t size, int sequence) {
-  snprintf(path, size, "%s/floor-%08d.log", store.directory, sequence);
+  snprintf(path, size, "%s/baseline-%08d.log", store.directory, sequence);
 }
 
 static void roll(void) {
@@ -60,7 +60,7 @@ static void append(const uint8_t *batch, size_t size) {
   }
 }
 
-/* Answers one whole Produce request of one partition. `frame` is what follows the length. */
+/* Responds to one whole Produce request of one partition. `frame` is what follows the length. */
 static void serve(Connection *connection, const uint8_t *frame) {
   int version = get16(frame + 2);
   const uint8_t *correlation = frame + 4;
@@ -98,9 +98,9 @@ static void serve(Connection *connection, const uint8_t *frame) {
   uint64_t base_offset = store.next_offset;
   store.next_offset += get32(at + 57);
   if (name == NULL) return;
-  if (connection->answers_have + 256 + name_bytes > ANSWERS_BYTES) die("answers pile up");
-  uint8_t *answer = connection->answers + connection->answers_have;
-  uint8_t *out = answer + 4;
+  if (connection->responses_have + 256 + name_bytes > RESPONSES_BYTES) die("responses pile up");
+  uint8_t *response = connection->responses + connection->responses_have;
+  uint8_t *out = response + 4;
   memcpy(out, correlation, 4);
   out += 4;
   if (flexible) {
@@ -139,18 +139,18 @@ static void serve(Connection *connection, const uint8_t *frame) {
     put32(out + 6, 0);
     out += 10;
   }
-  put32(answer, (uint32_t)(out - answer - 4));
-  connection->answers_have += (size_t)(out - answer);
+  put32(response, (uint32_t)(out - response - 4));
+  connection->responses_have += (size_t)(out - response);
 }
 
-static int flush_answers(Connection *connection) {
-  while (connection->answers_sent < connection->answers_have) {
-    ssize_t sent = send(connection->fd, connection->answers + connection->answers_sent,
-                        connection->answers_have - connection->answers_sent, MSG_NOSIGNAL);
+static int flush_responses(Connection *connection) {
+  while (connection->responses_sent < connection->responses_have) {
+    ssize_t sent = send(connection->fd, connection->responses + connection->responses_sent,
+                        connection->responses_have - connection->responses_sent, MSG_NOSIGNAL);
     if (sent < 0) return errno == EAGAIN ? 0 : -1;
-    connection->answers_sent += (size_t)sent;
+    connection->responses_sent += (size_t)sent;
   }
-  connection->answers_have = connection->answers_sent = 0;
+  connection->responses_have = connection->responses_sent = 0;
   return 0;
 }
 
@@ -187,7 +187,7 @@ static int receive(Connection *connection) {
     if (got < 0) return errno == EAGAIN ? 0 : -1;
     connection->have += (size_t)got;
     serve_frames(connection);
-    if (flush_answers(connection) != 0) return -1;
+    if (flush_responses(connection) != 0) return -1;
     if ((size_t)got < wanted) return 0;
   }
 }
@@ -214,17 +214,17 @@ int main(int count, char **arguments) {
         connection->fd = fd;
         connection->capacity = 2 * RECEIVE_BYTES;
         connection->bytes = malloc(connection->capacity);
-        connection->answers = malloc(ANSWERS_BYTES);
+        connection->responses = malloc(RESPONSES_BYTES);
         struct epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLET, .data.ptr = connection};
         epoll_ctl(epoll, EPOLL_CTL_ADD, fd, &event);
         continue;
       }
-      int gone = flush_answers(connection) != 0;
+      int gone = flush_responses(connection) != 0;
       if (!gone && (events[i].events & (EPOLLIN | EPOLLHUP | EPOLLERR))) gone = receive(connection) != 0;
       if (gone) {
         close(connection->fd);
         free(connection->bytes);
-        free(connection->answers);
+        free(connection->responses);
         free(connection);
       }
     }

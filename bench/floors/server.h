@@ -1,5 +1,5 @@
 /*
- * What the two network floors share: one listening socket on a free port of 127.0.0.1, printed as
+ * What the two network baselines share: one listening socket on a free port of 127.0.0.1, printed as
  * "ready PORT" like a broker's ready line, and one epoll loop over its connections.
  */
 #ifndef BENCH_SERVER_H
@@ -46,7 +46,7 @@ static int accept_one(int listener) {
 
 static int new_epoll(int listener) {
   signal(SIGPIPE, SIG_IGN);
-  prctl(PR_SET_PDEATHSIG, SIGKILL); /* a floor never outlives the run that started it */
+  prctl(PR_SET_PDEATHSIG, SIGKILL); /* a baseline never outlives the run that started it */
   int epoll = epoll_create1(0);
   struct epoll_event event = {.events = EPOLLIN, .data.ptr = NULL};
   epoll_ctl(epoll, EPOLL_CTL_ADD, listener, &event);

@@ -1,5 +1,5 @@
 /*
- * Load generator: one thread, one epoll loop, pre-encoded requests, answers barely looked at, so that
+ * Load generator: one thread, one epoll loop, pre-encoded requests, responses barely looked at, so that
  * the broker and not the generator is what gets measured. Prints one JSON object.
  *
  *   generator --mode produce|fetch --port N [--host 127.0.0.1] [--topic T] [--topics 1] [--partitions 1]
@@ -21,13 +21,13 @@
  *
  * Fetch reads the batches that a produce run with the same --batch-bytes and --value-bytes stored
  * (--count fills exactly that many), each consumer starting elsewhere and wrapping around. The first
- * answer of a connection is read whole and checked: error codes, base offset, CRC. Of later ones the
- * length is known; every --verify-every-th has its head read and its error code checked, the
+ * response of a connection is read whole and checked: error codes, base offset, CRC. Of later ones the
+ * length is known; every --verify-every-th has its header read and its error code checked, the
  * others are dropped in the kernel with MSG_TRUNC. A connection that gets nothing for five seconds is
  * an error.
  *
  * --tail 1 adds a consumer to a produce run on one new partition (tail.h). Latency then runs until it has the
- * batch; until the producer has its answer stands beside it.
+ * batch; the time until the producer has its response is reported too.
  *
  * --batch-file holds the batch to produce, in place of one of records of --value-bytes.
  *
@@ -59,26 +59,26 @@ enum {
   SMALL_REQUEST_MAX = 32 * 1024, /* up to here requests are copied side by side into one write */
   COALESCED_BYTES = 256 * 1024,
   RECEIVE_BYTES = 64 * 1024,
-  HEAD_MAX = 512,
+  HEADER_MAX = 512,
   ERROR_CODES = 256,
 };
 
 /* One topic-partition as requests name it. */
 typedef struct {
-  uint8_t head[HEAD_MAX]; /* of a produce request: everything before the batch; of a fetch: all of it */
-  size_t head_size;
+  uint8_t header[HEADER_MAX]; /* of a produce request: everything before the batch; of a fetch: all of it */
+  size_t header_size;
   size_t offset_at; /* fetch: where the fetch offset stands */
-  size_t error_at;  /* where an answer's partition error code stands, from the frame's length on */
+  size_t error_at;  /* where a response's partition error code stands, from the frame's length on */
 } Target;
 
 typedef struct {
   int fd, index;
   uint32_t next_correlation, expected_correlation;
-  uint32_t target, answer_target;
+  uint32_t target, response_target;
   uint64_t *due;      /* ring: when request n was written (closed loop) or should have been (open) */
   uint32_t due_head;  /* next to be given a time */
   uint32_t due_sent;  /* next to be written */
-  uint32_t due_tail;  /* next to be answered */
+  uint32_t due_tail;  /* next to be responded to */
   uint32_t wanted;    /* may be written now */
   uint8_t *out;
   struct iovec parts[3];
@@ -87,9 +87,9 @@ typedef struct {
   uint8_t *in;
   size_t in_have;
   uint64_t fetch_index, last_progress;
-  uint64_t answers;
-  size_t answer_left; /* fetch: bytes of the current answer still to come */
-  int in_answer;
+  uint64_t responses;
+  size_t response_left; /* fetch: bytes of the current response still to come */
+  int in_response;
 } Connection;
 
 static struct {
@@ -108,11 +108,11 @@ static struct {
   uint32_t targets_used;
   uint8_t tail[3];
   size_t tail_size, request_size;
-  size_t answer_size; /* fetch: length of every full answer, its four length bytes included */
+  size_t response_size; /* fetch: length of every full response, its four length bytes included */
   size_t error_at;    /* as of every target */
   int epoll, measuring, stopping;
   uint64_t opened, closed; /* the measured window; 0: not yet */
-  uint64_t written, answered, answered_bytes, errors, under_way;
+  uint64_t written, completed, completed_bytes, errors, under_way;
   uint64_t error_codes[ERROR_CODES];
   Histogram latency, lateness;
   char first_problem[256];
@@ -129,8 +129,8 @@ static void problem(const char *text, long a, long b) {
 }
 
 /*
- * Of a count everything, also what arrives after the last answer. In an open loop what was due in the window, however
- * late it is answered: else a stall at its end would be spared. In a closed loop what is answered in the window.
+ * Of a count everything, also what arrives after the last response. In an open loop what was due in the window, however
+ * late it completes: else a stall at its end would be spared. In a closed loop what completes in the window.
  */
 static int is_counted(uint64_t due) {
   if (settings.count > 0) return 1;
@@ -183,69 +183,69 @@ static size_t put_topic(uint8_t *at, const char *name) {
 }
 
 static void encode_produce(Target *target, const char *name, uint32_t partition) {
-  uint8_t *head = target->head;
-  size_t size = put_header(head, 0, settings.version);
+  uint8_t *header = target->header;
+  size_t size = put_header(header, 0, settings.version);
   if (settings.flexible) {
-    head[size++] = 0;
+    header[size++] = 0;
   } else {
-    put16(head + size, 0xffff);
+    put16(header + size, 0xffff);
     size += 2;
   }
-  put16(head + size, (uint16_t)settings.acks);
-  put32(head + size + 2, 30000);
+  put16(header + size, (uint16_t)settings.acks);
+  put32(header + size + 2, 30000);
   size += 6;
-  size += put_topic(head + size, name);
-  put32(head + size, partition);
+  size += put_topic(header + size, name);
+  put32(header + size, partition);
   size += 4;
   if (settings.flexible) {
-    size += put_uvarint(head + size, (uint32_t)state.batch.size + 1);
+    size += put_uvarint(header + size, (uint32_t)state.batch.size + 1);
     state.tail_size = 3; /* empty tags of partition, topic and request */
     target->error_at = 4 + 4 + 1 + 1 + (strlen(name) < 127 ? 1 : 2) + strlen(name) + 1 + 4;
   } else {
-    put32(head + size, (uint32_t)state.batch.size);
+    put32(header + size, (uint32_t)state.batch.size);
     size += 4;
     target->error_at = 4 + 4 + 4 + 2 + strlen(name) + 4 + 4;
   }
-  target->head_size = size;
+  target->header_size = size;
   state.request_size = size + state.batch.size + state.tail_size;
-  put32(head, (uint32_t)(state.request_size - 4));
+  put32(header, (uint32_t)(state.request_size - 4));
 }
 
 static void encode_fetch(Target *target, const char *name, uint32_t partition, int version, size_t bytes_max) {
-  uint8_t *head = target->head;
-  size_t size = put_header(head, 1, version);
-  put32(head + size, 0xffffffffu);              /* replica: a consumer */
-  put32(head + size + 4, 500);                  /* longest wait, ms */
-  put32(head + size + 8, 1);                    /* least bytes */
-  put32(head + size + 12, 0x7fffffff);          /* most bytes */
-  head[size + 16] = 0;                          /* read uncommitted */
-  put32(head + size + 17, 0);                   /* no fetch session */
-  put32(head + size + 21, 0xffffffffu);
+  uint8_t *header = target->header;
+  size_t size = put_header(header, 1, version);
+  put32(header + size, 0xffffffffu);              /* replica: a consumer */
+  put32(header + size + 4, 500);                  /* longest wait, ms */
+  put32(header + size + 8, 1);                    /* least bytes */
+  put32(header + size + 12, 0x7fffffff);          /* most bytes */
+  header[size + 16] = 0;                          /* read uncommitted */
+  put32(header + size + 17, 0);                   /* no fetch session */
+  put32(header + size + 21, 0xffffffffu);
   size += 25;
-  size += put_topic(head + size, name);
-  put32(head + size, partition);
-  put32(head + size + 4, 0xffffffffu); /* leader epoch unknown */
+  size += put_topic(header + size, name);
+  put32(header + size, partition);
+  put32(header + size + 4, 0xffffffffu); /* leader epoch unknown */
   target->offset_at = size + 8;
-  put64(head + size + 8, 0);
+  put64(header + size + 8, 0);
   size += 16;
   if (settings.flexible) {
-    put32(head + size, 0xffffffffu); /* last fetched epoch */
+    put32(header + size, 0xffffffffu); /* last fetched epoch */
     size += 4;
   }
-  put64(head + size, UINT64_MAX); /* a consumer's log start offset */
-  put32(head + size + 8, (uint32_t)bytes_max);
+  put64(header + size, UINT64_MAX); /* a consumer's log start offset */
+  put32(header + size + 8, (uint32_t)bytes_max);
   size += 12;
   if (settings.flexible) {
-    memcpy(head + size, "\0\0\1\1\0", 5); /* tags, no forgotten topics, empty rack, tags */
+    memcpy(header + size, "\0\0\1\1\0", 5); /* tags, no forgotten topics, empty rack, tags */
     size += 5;
     target->error_at = 4 + 4 + 1 + 4 + 2 + 4 + 1 + (strlen(name) < 127 ? 1 : 2) + strlen(name) + 1 + 4;
   } else {
-    memset(head + size, 0, 6);
+    memset(header + size, 0, 6);
     size += 6;
     target->error_at = 4 + 4 + 4 + 2 + 4 + 4 + 2 + strlen(name) + 4 + 4;
   }
-  target->head_size = size;
-  put32(head, (uint32_t)(size - 4));
+  target->header_size = size;
+  put32(header, (uint32_t)(size - 4));
 }
 
 static void encode_targets(void) {
@@ -256,13 +256,13 @@ static void encode_targets(void) {
       if (settings.topics == 1) {
         snprintf(name, sizeof name, "%s", settings.topic);
       } else {
-        /* Fixed width, so that error codes stand at one place in every answer. */
+        /* Fixed width, so that error codes stand at one place in every response. */
         snprintf(name, sizeof name, "%s-%04u", settings.topic, topic);
       }
       Target *target = &state.targets[state.targets_used++];
       if (settings.is_fetch) {
         encode_fetch(target, name, partition, settings.version, state.batch.size);
-        state.request_size = target->head_size;
+        state.request_size = target->header_size;
       } else {
         encode_produce(target, name, partition);
       }
@@ -286,7 +286,7 @@ static void prepare_requests(Connection *connection) {
   for (uint32_t i = 0; i < many; i++) {
     Target *target = &state.targets[connection->target];
     connection->target = (connection->target + 1) % state.targets_used;
-    memcpy(at, target->head, target->head_size);
+    memcpy(at, target->header, target->header_size);
     put32(at + 8, connection->next_correlation++);
     if (settings.is_fetch) {
       uint64_t index = connection->fetch_index++ % settings.batches;
@@ -298,17 +298,17 @@ static void prepare_requests(Connection *connection) {
     } else {
       *due = now;
     }
-    size_t head_size = target->head_size;
+    size_t header_size = target->header_size;
     if (settings.is_fetch) {
-      at += head_size;
+      at += header_size;
     } else if (state.request_size <= SMALL_REQUEST_MAX) {
-      memcpy(at + head_size, state.batch.bytes, state.batch.size);
-      memcpy(at + head_size + state.batch.size, state.tail, state.tail_size);
+      memcpy(at + header_size, state.batch.bytes, state.batch.size);
+      memcpy(at + header_size + state.batch.size, state.tail, state.tail_size);
       at += state.request_size;
     } else {
       connection->parts[1] = (struct iovec){state.batch.bytes, state.batch.size};
       connection->parts[2] = (struct iovec){state.tail, state.tail_size};
-      at += head_size;
+      at += header_size;
     }
   }
   connection->parts[0] = (struct iovec){connection->out, (size_t)(at - connection->out)};
@@ -320,13 +320,13 @@ static void prepare_requests(Connection *connection) {
 
 static void finish_write(Connection *connection) {
   state.written += connection->out_requests;
-  if (settings.acks == 0 && !settings.is_fetch) { /* no answer will come: written is all there is */
+  if (settings.acks == 0 && !settings.is_fetch) { /* no response will come: written is all there is */
     uint64_t now = now_ns();
     for (uint32_t i = 0; i < connection->out_requests; i++) {
       uint64_t due = connection->due[connection->due_tail++ & (QUEUE - 1)];
       if (is_counted(due)) histogram_add(&state.latency, now - due);
     }
-    if (state.measuring) state.answered += connection->out_requests;
+    if (state.measuring) state.completed += connection->out_requests;
   }
   connection->out_requests = 0;
   connection->parts_used = 0;
@@ -370,30 +370,30 @@ static void send_wanted(Connection *connection) {
   }
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
-static void count_answer(Connection *connection, uint64_t now, size_t bytes) {
+static void count_response(Connection *connection, uint64_t now, size_t bytes) {
   uint64_t due = connection->due[connection->due_tail++ & (QUEUE - 1)];
-  connection->answers++;
+  connection->responses++;
   connection->expected_correlation++;
   connection->last_progress = now;
   if (is_counted(due)) histogram_add(&state.latency, now - due);
   if (state.measuring) {
-    state.answered++;
-    state.answered_bytes += bytes;
+    state.completed++;
+    state.completed_bytes += bytes;
   }
   if (settings.rate == 0) connection->wanted++;
 }
 
 static int check_frame(Connection *connection, const uint8_t *frame) {
   if (get32(frame + 4) != connection->expected_correlation) {
-    problem("answers out of order: correlation id, expected", get32(frame + 4),
+    problem("responses out of order: correlation id, expected", get32(frame + 4),
             connection->expected_correlation);
   }
   int error = (int16_t)get16(frame + state.error_at);
   if (error != 0) {
     state.error_codes[error & (ERROR_CODES - 1)]++;
-    problem("error code in an answer: code, request", error, (long)connection->answers);
+    problem("error code in a response: code, request", error, (long)connection->responses);
   }
   return error;
 }
@@ -412,14 +412,14 @@ static void receive_produce(Connection *connection) {
     size_t at = 0;
     while (connection->in_have - at >= 4) {
       size_t frame = 4 + (size_t)get32(connection->in + at);
-      if (frame > RECEIVE_BYTES) die("an answer of %zu bytes to a produce request", frame);
+      if (frame > RECEIVE_BYTES) die("a response of %zu bytes to a produce request", frame);
       if (connection->in_have - at < frame) break;
       int error = check_frame(connection, connection->in + at);
       if (settings.has_tail && error == 0) {
         uint64_t due = connection->due[connection->due_tail & (QUEUE - 1)];
-        tail_settle(&tail, get64(connection->in + at + state.error_at + 2), due, 0);
+        tail_match(&tail, get64(connection->in + at + state.error_at + 2), due, 0);
       }
-      count_answer(connection, now, 0);
+      count_response(connection, now, 0);
       at += frame;
     }
     connection->in_have -= at;
@@ -428,18 +428,18 @@ static void receive_produce(Connection *connection) {
   }
 }
 
-/* Reads exactly `size` bytes, waiting for them; only for the first answer of a connection. */
+/* Reads exactly `size` bytes, waiting for them; only for the first response of a connection. */
 static void receive_whole(int fd, uint8_t *bytes, size_t size) {
   while (size > 0) {
     ssize_t got = recv(fd, bytes, size, 0);
-    if (got == 0) die("the broker closed the connection within an answer");
+    if (got == 0) die("the broker closed the connection within a response");
     if (got < 0) {
       if (errno != EAGAIN) die("recv: %s", strerror(errno));
       struct epoll_event event;
       int poll = epoll_create1(0);
       struct epoll_event wanted = {.events = EPOLLIN};
       epoll_ctl(poll, EPOLL_CTL_ADD, fd, &wanted);
-      if (epoll_wait(poll, &event, 1, 10000) <= 0) die("no answer for ten seconds");
+      if (epoll_wait(poll, &event, 1, 10000) <= 0) die("no response for ten seconds");
       close(poll);
       continue;
     }
@@ -452,7 +452,7 @@ static void check_first_fetch(Connection *connection) {
   uint8_t length[4];
   receive_whole(connection->fd, length, 4);
   size_t size = 4 + (size_t)get32(length);
-  if (size < state.error_at + 40) die("a fetch answer of %zu bytes", size);
+  if (size < state.error_at + 40) die("a fetch response of %zu bytes", size);
   uint8_t *frame = malloc(size + 16);
   memcpy(frame, length, 4);
   receive_whole(connection->fd, frame + 4, size - 4);
@@ -470,58 +470,58 @@ static void check_first_fetch(Connection *connection) {
     }
     uint64_t wanted = (connection->fetch_index - 1) % settings.batches * state.batch.records;
     if (records < state.batch.size || at + records > frame + size) {
-      problem("first answer too short: records, wanted", records, (long)state.batch.size);
+      problem("first response too short: records, wanted", records, (long)state.batch.size);
     } else if (get64(at) != wanted) {
-      problem("first answer starts elsewhere: offset, wanted", (long)get64(at), (long)wanted);
+      problem("first response starts elsewhere: offset, wanted", (long)get64(at), (long)wanted);
     } else if (!batch_crc_is_right(at, state.batch.size)) {
-      problem("first answer fails its CRC", 0, 0);
+      problem("first response fails its CRC", 0, 0);
     }
-    if (state.answer_size == 0) state.answer_size = size;
-    if (state.answer_size != size) problem("answers differ in length", (long)size, (long)state.answer_size);
+    if (state.response_size == 0) state.response_size = size;
+    if (state.response_size != size) problem("responses differ in length", (long)size, (long)state.response_size);
   }
   free(frame);
-  count_answer(connection, now_ns(), size);
+  count_response(connection, now_ns(), size);
 }
 
 static void receive_fetch(Connection *connection) {
   while (under_way(connection) > 0) {
-    if (connection->answers == 0) {
+    if (connection->responses == 0) {
       check_first_fetch(connection);
       continue;
     }
-    if (!connection->in_answer) {
-      connection->in_answer = 1;
-      connection->answer_left = state.answer_size;
+    if (!connection->in_response) {
+      connection->in_response = 1;
+      connection->response_left = state.response_size;
       connection->in_have = 0;
     }
-    int verify = connection->answers % settings.verify_every == 0;
-    size_t head = state.error_at + 2;
-    while (connection->answer_left > 0) {
+    int verify = connection->responses % settings.verify_every == 0;
+    size_t header = state.error_at + 2;
+    while (connection->response_left > 0) {
       ssize_t got;
-      if (verify && connection->in_have < head) {
-        got = recv(connection->fd, connection->in + connection->in_have, head - connection->in_have, 0);
+      if (verify && connection->in_have < header) {
+        got = recv(connection->fd, connection->in + connection->in_have, header - connection->in_have, 0);
         if (got > 0) connection->in_have += (size_t)got;
-        if (got > 0 && connection->in_have == head) {
+        if (got > 0 && connection->in_have == header) {
           size_t size = 4 + (size_t)get32(connection->in);
-          if (size != state.answer_size) {
-            die("an answer of %zu bytes instead of %zu (request %lu of connection %d, error code %d)", size,
-                state.answer_size, connection->answers, connection->index,
+          if (size != state.response_size) {
+            die("a response of %zu bytes instead of %zu (request %lu of connection %d, error code %d)", size,
+                state.response_size, connection->responses, connection->index,
                 (int16_t)get16(connection->in + state.error_at));
           }
           check_frame(connection, connection->in);
         }
       } else {
-        got = recv(connection->fd, connection->in + head, connection->answer_left, MSG_TRUNC);
+        got = recv(connection->fd, connection->in + header, connection->response_left, MSG_TRUNC);
       }
       if (got == 0) die("the broker closed connection %d", connection->index);
       if (got < 0) {
         if (errno == EAGAIN) return;
         die("recv: %s", strerror(errno));
       }
-      connection->answer_left -= (size_t)got;
+      connection->response_left -= (size_t)got;
     }
-    connection->in_answer = 0;
-    count_answer(connection, now_ns(), state.answer_size);
+    connection->in_response = 0;
+    count_response(connection, now_ns(), state.response_size);
     send_wanted(connection);
   }
 }
@@ -545,16 +545,16 @@ static int connect_one(void *owner) {
 
 static void start_tail(void) {
   if (!settings.flexible || state.targets_used != 1 || settings.acks == 0) {
-    die("--tail reads one partition, whose producers get flexible answers");
+    die("--tail reads one partition, whose producers get flexible responses");
   }
   Target target = {0};
   encode_fetch(&target, settings.topic, 0, FETCH_FLEXIBLE, TAIL_PARTITION_BYTES);
-  memcpy(tail.request, target.head, target.head_size);
-  tail.request_size = target.head_size;
+  memcpy(tail.request, target.header, target.header_size);
+  tail.request_size = target.header_size;
   tail.offset_at = target.offset_at;
   tail.error_at = target.error_at;
   tail.batch_records = state.batch.records;
-  tail.in = malloc(TAIL_ANSWER_MAX);
+  tail.in = malloc(TAIL_RESPONSE_MAX);
   tail.heard_at = now_ns();
   tail.fd = connect_one(&tail);
   tail_ask(&tail);
@@ -566,7 +566,7 @@ static void connect_all(void) {
     Connection *connection = &connections[i];
     connection->index = (int)i;
     connection->due = calloc(QUEUE, sizeof(uint64_t));
-    connection->out = malloc(COALESCED_BYTES + HEAD_MAX);
+    connection->out = malloc(COALESCED_BYTES + HEADER_MAX);
     connection->in = malloc(RECEIVE_BYTES);
     connection->target = i % state.targets_used;
     connection->fetch_index = settings.batches * i / settings.connections;
@@ -591,8 +591,8 @@ static uint64_t mark_due(uint64_t start, uint64_t now, uint64_t *scheduled) {
   }
 }
 
-/* Without answers nothing paces a closed loop but the socket: offers --in-flight more to each that is free. */
-static int offer_unanswered(void) {
+/* Without responses nothing paces a closed loop but the socket: offers --in-flight more to each that is free. */
+static int offer_unresponseed(void) {
   int sent = 0;
   for (uint32_t i = 0; i < settings.connections; i++) {
     Connection *connection = &connections[i];
@@ -609,10 +609,10 @@ static void check_stalls(uint64_t now) {
     Connection *connection = &connections[i];
     if (under_way(connection) > 0 && now > connection->last_progress + 5000000000u &&
         (settings.acks != 0 || settings.is_fetch)) {
-      die("connection %u got no answer for five seconds after %lu answers", i, connection->answers);
+      die("connection %u got no response for five seconds after %lu responses", i, connection->responses);
     }
   }
-  if (settings.has_tail && now > tail.heard_at + 5000000000u) die("the consumer got no answer for five seconds");
+  if (settings.has_tail && now > tail.heard_at + 5000000000u) die("the consumer got no response for five seconds");
 }
 
 static void poll_once(uint64_t until) {
@@ -646,7 +646,7 @@ static double own_cpu_seconds(void) {
 }
 
 /*
- * Ends what is under way, so that the broker does not find connections cut within a request, and sends what was due.
+ * Ends what is under way, so that the broker does not find connections closed within a request, and sends what was due.
  * What the broker does not take even now counts with the time that it has waited.
  */
 static void drain(void) {
@@ -676,11 +676,11 @@ static void drain(void) {
 
 static void report(uint64_t elapsed, double cpu, const Machine *before, const Machine *after) {
   double seconds = (double)elapsed / 1e9;
-  double requests = (double)state.answered;
+  double requests = (double)state.completed;
   double payload = requests * (double)state.batch.size;
   printf("{\"seconds\":%.6f,\"requests\":%lu,\"batchBytes\":%zu,\"recordsPerBatch\":%u,"
          "\"requestsPerSecond\":%.1f,\"megabytesPerSecond\":%.2f,\"generatorCpuSeconds\":%.4f,",
-         seconds, state.answered, state.batch.size, state.batch.records, requests / seconds,
+         seconds, state.completed, state.batch.size, state.batch.records, requests / seconds,
          payload / 1e6 / seconds, cpu);
   machine_print_difference(before, after, settings.pid);
   printf("\"errors\":%lu,\"errorCodes\":{", state.errors);
@@ -772,7 +772,7 @@ int main(int count, char **arguments) {
     if (!state.measuring && now >= window) opened = open_window(&before, &cpu);
     uint64_t until = state.measuring ? opened + settings.duration : window;
     if (settings.count > 0) {
-      if (state.answered >= settings.count) break;
+      if (state.completed >= settings.count) break;
       until = now + 1000000000u;
     } else if (state.measuring && now >= until) {
       break;
@@ -786,7 +786,7 @@ int main(int count, char **arguments) {
       uint64_t due = mark_due(start, now, &scheduled);
       if (due < until) until = due;
     }
-    if (settings.acks == 0 && !settings.is_fetch && settings.rate == 0 && offer_unanswered()) until = now;
+    if (settings.acks == 0 && !settings.is_fetch && settings.rate == 0 && offer_unresponseed()) until = now;
     poll_once(until);
   }
   uint64_t closed = now_ns();

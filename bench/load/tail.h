@@ -1,7 +1,7 @@
 /*
  * A consumer at the end of the partition that the generator writes to. Its requests wait at the broker for the next
  * record, and each batch is timed from the moment at which it was due until it is here. Which batch was due when is
- * known from the offset in the producer's answer, which may come before or after the batch itself.
+ * known from the offset in the producer's response, which may come before or after the batch itself.
  */
 #ifndef BENCH_TAIL_H
 #define BENCH_TAIL_H
@@ -14,7 +14,7 @@
 
 enum {
   TAIL_PARTITION_BYTES = 1 << 20,
-  TAIL_ANSWER_MAX = 2 * TAIL_PARTITION_BYTES,
+  TAIL_RESPONSE_MAX = 2 * TAIL_PARTITION_BYTES,
   TAIL_BEHIND_MAX = 1 << 16, /* batches; a power of two */
 };
 
@@ -22,7 +22,7 @@ typedef struct {
   int fd, is_verified;
   uint32_t correlation, batch_records;
   uint64_t offset;     /* of the next record */
-  uint64_t heard_at;   /* the last answer */
+  uint64_t heard_at;   /* the last response */
   uint8_t request[512];
   size_t request_size, offset_at, error_at;
   uint8_t *in;
@@ -45,7 +45,7 @@ static void tail_ask(Tail *tail) {
 static int is_counted(uint64_t due);
 
 /* One of the two moments; the second one makes a latency of them. */
-static void tail_settle(Tail *tail, uint64_t base_offset, uint64_t due, uint64_t arrived) {
+static void tail_match(Tail *tail, uint64_t base_offset, uint64_t due, uint64_t arrived) {
   uint64_t slot = base_offset / tail->batch_records % TAIL_BEHIND_MAX;
   if (due == 0) due = tail->due[slot];
   if (arrived == 0) arrived = tail->arrived[slot];
@@ -59,7 +59,7 @@ static void tail_settle(Tail *tail, uint64_t base_offset, uint64_t due, uint64_t
 
 static void tail_take(Tail *tail, uint64_t now) {
   const uint8_t *end = tail->in + tail->have;
-  if (get32(tail->in + 4) != tail->correlation) tail->problem = "the consumer got another answer";
+  if (get32(tail->in + 4) != tail->correlation) tail->problem = "the consumer got another response";
   if (get16(tail->in + tail->error_at) != 0) tail->problem = "the consumer's fetch was refused";
   if (tail->problem != NULL) return;
   uint32_t aborted, records;
@@ -72,7 +72,7 @@ static void tail_take(Tail *tail, uint64_t now) {
     if (get64(at) != tail->offset) tail->problem = "the consumer got another offset than it asked for";
     if (!tail->is_verified && !batch_crc_is_right(at, size)) tail->problem = "a consumed batch fails its CRC";
     tail->is_verified = 1;
-    tail_settle(tail, tail->offset, 0, now);
+    tail_match(tail, tail->offset, 0, now);
     tail->offset += tail->batch_records;
     at += size;
   }
@@ -80,7 +80,7 @@ static void tail_take(Tail *tail, uint64_t now) {
 
 static void tail_receive(Tail *tail) {
   for (;;) {
-    ssize_t got = recv(tail->fd, tail->in + tail->have, TAIL_ANSWER_MAX - tail->have, 0);
+    ssize_t got = recv(tail->fd, tail->in + tail->have, TAIL_RESPONSE_MAX - tail->have, 0);
     if (got == 0) die("the broker closed the consumer's connection");
     if (got < 0) {
       if (errno == EAGAIN) return;

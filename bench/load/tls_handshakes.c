@@ -1,5 +1,5 @@
 /*
- * Connects to 127.0.0.1 again and again: a TLS handshake, one ApiVersions request, its answer, the end. Prints one
+ * Connects to 127.0.0.1 again and again: a TLS handshake, one ApiVersions request, its response, the end. Prints one
  * JSON object, as generator.c does. With --resume 1 each offers the session of the one before; "resumed"
  * says how many the broker took.
  *
@@ -23,9 +23,9 @@ static int visit(int port, SSL_SESSION **session, int resumes) {
   SSL_SESSION *offered = resumes ? SSL_SESSION_dup(*session) : NULL;
   SSL *tls = tls_open(fd, offered);
   SSL_SESSION_free(offered);
-  uint8_t answer[4096];
-  if (SSL_write(tls, API_VERSIONS, sizeof API_VERSIONS) <= 0 || SSL_read(tls, answer, sizeof answer) <= 0) {
-    die("no answer to ApiVersions");
+  uint8_t response[4096];
+  if (SSL_write(tls, API_VERSIONS, sizeof API_VERSIONS) <= 0 || SSL_read(tls, response, sizeof response) <= 0) {
+    die("no response to ApiVersions");
   }
   int was_resumed = SSL_session_reused(tls);
   if (!was_resumed || SSL_SESSION_is_resumable(SSL_get0_session(tls))) {

@@ -43,7 +43,7 @@ async function cost(call: () => unknown): Promise<number> {
   return found.sort((one, other) => one - other)[BLOCKS >> 2]!;
 }
 
-console.log("us of processor time for a batch of so many KiB, within the call / beside the loop\n");
+console.log("us of processor time for a batch of so many KiB, within the call / off the event loop\n");
 for (const name of ["gzip", "snappy", "lz4", "zstd"] satisfies CodecName[]) {
   const cells: string[] = [];
   for (const size of SIZES) {
@@ -52,8 +52,8 @@ for (const name of ["gzip", "snappy", "lz4", "zstd"] satisfies CodecName[]) {
     native.scanBatch(batch, scan, SCAN_DENSE);
     const inspection = { batch, scan, rules, native, codecs };
     const now = await cost(() => inspectNow(inspection, UNPACKED_BYTES_MAX));
-    const beside = await cost(() => inspectRecords(inspection, Infinity));
-    cells.push(`${size}: ${now.toFixed(0)} / ${beside.toFixed(0)}`);
+    const offLoop = await cost(() => inspectRecords(inspection, Infinity));
+    cells.push(`${size}: ${now.toFixed(0)} / ${offLoop.toFixed(0)}`);
   }
   console.log(`${name.padEnd(7)} ${cells.map((cell) => cell.padEnd(17)).join("")}`);
 }

@@ -21,7 +21,7 @@ interface Return {
   /** Time from the follower's start until it reports that it is ready. */
   readonly startSeconds: number;
   readonly p99AloneMs: number;
-  readonly p99BesideMs: number;
+  readonly p99DuringMs: number;
 }
 
 function load(
@@ -66,7 +66,7 @@ export async function bringBack(cluster: BenchCluster, round: number): Promise<R
       inSyncSeconds: (inSyncMs - startedMs) / 1_000,
       startSeconds: ((await serving) - startedMs) / 1_000,
       p99AloneMs: await p99(aloneMs, startedMs),
-      p99BesideMs: await p99(startedMs, inSyncMs),
+      p99DuringMs: await p99(startedMs, inSyncMs),
     };
   } finally {
     producer.stop();

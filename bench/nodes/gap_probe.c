@@ -19,7 +19,7 @@
 enum { PARTITIONS = 3, EVERY_MS = 5, VALUE_BYTES = 100 };
 
 static volatile sig_atomic_t asked;
-static long acknowledged_ms[PARTITIONS], answered[PARTITIONS], gap_ms, failed;
+static long acknowledged_ms[PARTITIONS], completed[PARTITIONS], gap_ms, failed;
 
 static long now_ms(void) {
   struct timespec now;
@@ -37,7 +37,7 @@ static void delivered(rd_kafka_t *producer, const rd_kafka_message_t *message, v
   long now = now_ms(), *last = &acknowledged_ms[message->partition];
   if (*last > 0 && now - *last > gap_ms) gap_ms = now - *last;
   *last = now;
-  answered[message->partition] = (long)message->_private;
+  completed[message->partition] = (long)message->_private;
 }
 
 int main(int count, char **words) {
@@ -67,7 +67,7 @@ int main(int count, char **words) {
     int is_due = 1;
     for (int partition = 0; partition < PARTITIONS; partition++) {
       if (rd_kafka_produce(topics[partition], partition, 0, value, sizeof value, NULL, 0, (void *)(long)asked)) failed++;
-      if (answered[partition] <= reported) is_due = 0;
+      if (completed[partition] <= reported) is_due = 0;
     }
     if (is_due) {
       printf("report %ld: %ld %ld\n", ++reported, gap_ms, failed);

@@ -153,8 +153,8 @@ export const EVENTS: readonly Row[] = [
     samples: { millrace: 1, kafka: 0 },
     async sample(trio, index) {
       await trio.spread(STEADY.topic, 1);
-      const { inSyncSeconds, p99AloneMs, p99BesideMs } = await bringBack(trio, index);
-      return [inSyncSeconds, p99BesideMs, p99BesideMs / p99AloneMs];
+      const { inSyncSeconds, p99AloneMs, p99DuringMs } = await bringBack(trio, index);
+      return [inSyncSeconds, p99DuringMs, p99DuringMs / p99AloneMs];
     },
   },
   {

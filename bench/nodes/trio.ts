@@ -25,7 +25,7 @@ export interface Kind {
   readonly voters?: number;
   /** Absent: three. */
   readonly nodes?: 1 | 3;
-  /** By node: where its data goes, which is then not removed at exit. Absent: beside the properties files. */
+  /** By node: where its data goes, which is then not removed at exit. Absent: next to the properties files. */
   readonly mountPoints?: readonly string[];
   readonly environment?: Readonly<Record<string, string>>;
   readonly properties: Readonly<Record<string, string>>;

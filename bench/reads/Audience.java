@@ -17,7 +17,7 @@ import org.apache.kafka.clients.admin.AlterConfigOp;
 import org.apache.kafka.clients.admin.ConfigEntry;
 import org.apache.kafka.common.config.ConfigResource;
 
-/** A row's consumers on one broker, and the producer beside them. They poll only during `read`. */
+/** A row's consumers on one broker, and the producer that runs with them. They poll only during `read`. */
 class Audience {
   /** As fetch.max.wait.ms. A member whose group is complete stops within this time. */
   private static final Duration POLL = Duration.ofMillis(500);

@@ -14,7 +14,7 @@ export interface Tally {
 }
 
 export interface Heard {
-  /** By the producer beside the consumers, if there is one. */
+  /** By the producer that runs with the consumers, if there is one. */
   readonly sent: Tally | null;
   /** By group. */
   readonly received: readonly Tally[];

@@ -26,7 +26,7 @@ export interface TailRow extends Common {
 /** The topic is written once, and new consumers read all of it in each slice. */
 export interface BacklogRow extends Common {
   readonly backlog: Settings;
-  /** The topic is on a cloud volume and not in the page cache, and a light producer runs beside the consumers. */
+  /** The topic is on a cloud volume and not in the page cache, and a light producer runs with the consumers. */
   readonly isCold?: true;
 }
 

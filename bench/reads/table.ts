@@ -67,8 +67,8 @@ export function readsTable({ rows }: Reads): string {
       ...medians(figures),
     ];
   });
-  const cpuHead = [...names.map((name) => `${name}, CPU ms`), ...(hasPeer ? ["CPU ratio"] : [])];
-  return markdownTable(["", ...cpuHead, "Clients see", ...names], cells);
+  const cpuHeader = [...names.map((name) => `${name}, CPU ms`), ...(hasPeer ? ["CPU ratio"] : [])];
+  return markdownTable(["", ...cpuHeader, "Clients see", ...names], cells);
 }
 
 /** What helps to explain a difference. */

@@ -8,9 +8,9 @@ import { markdownTable } from "../table.ts";
 const COLUMNS: readonly (readonly [title: string, client: ClientName, figure: keyof Figures])[] = [
   ["Longest ack, healthy leaders", "java", "othersLongestMs"],
   ["Longest ack, its own partitions", "java", "ownLongestMs"],
-  ["p99 after 10 s", "java", "settledP99Ms"],
-  ["p99, 2 s timeout", "java-2s", "settledP99Ms"],
-  ["p99, librdkafka", "librdkafka", "settledP99Ms"],
+  ["p99 after 10 s", "java", "steadyP99Ms"],
+  ["p99, 2 s timeout", "java-2s", "steadyP99Ms"],
+  ["p99, librdkafka", "librdkafka", "steadyP99Ms"],
 ];
 
 export function failuresTable({ rows }: { readonly rows: readonly SickRow[] }): string {

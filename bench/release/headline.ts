@@ -7,7 +7,7 @@ import { shortNumber } from "../../engine/tools/shell/units.ts";
 import type { ClientRow } from "../clients/table.ts";
 import type { RowResult } from "../zones/report.ts";
 import { clientRatio } from "./client_tables.ts";
-import { VOLUME_ROWS, isJudgedByLatency, volumeRatio } from "./volume_table.ts";
+import { VOLUME_ROWS, isComparedByLatency, volumeRatio } from "./volume_table.ts";
 import { ZONE_ROWS, isLatencyRow, ratioToKafka } from "./zone_tables.ts";
 
 /** A stored one has its ratio and its disk, because a run with a warning is not stored. */
@@ -60,7 +60,7 @@ export function comparisons({ ratio }: Headline, { clients, volumes, zones }: Ot
   });
   const ofVolumes = volumes.map((row) => {
     const load = VOLUME_ROWS[row.title]!.replace("p50 and p99", "p99");
-    return comparison(VOLUMES, load, volumeRatio(row).median, isJudgedByLatency(row));
+    return comparison(VOLUMES, load, volumeRatio(row).median, isComparedByLatency(row));
   });
   return [
     comparison("three nodes", ZONE_ROWS[HEADLINE_ROW]!, ratio!.median, false),

@@ -35,7 +35,7 @@ const STREAMS = "docs/performance/streams.md";
 const DETAILS = "docs/reference/benchmark-results.md";
 const COSTS = "docs/internals/costs.md";
 
-const ownTable = ({ table }: { table: Table }): string => markdownTable(table.head, table.rows);
+const ownTable = ({ table }: { table: Table }): string => markdownTable(table.header, table.rows);
 const clientsText = ({ rows }: { rows: ClientRow[] }): string => clientsSummary(rows);
 
 function plan(

@@ -29,10 +29,10 @@ export function processorsText(root: string, results: string): string[] {
       .filter((cells) => !cells.includes(""));
     return own.length === 0 ? [] : [[`**${group.title}**`, ...columns.map(() => "")], ...own];
   });
-  const heads = columns.map(
+  const headers = columns.map(
     ({ folder, machine }) => `[${machine.processor}, ${machine.date.slice(0, 10)}](${results}${folder}single-node.md)`,
   );
-  return ["### By CPU model", markdownTable(["Millrace / Kafka", ...heads], rows)];
+  return ["### By CPU model", markdownTable(["Millrace / Kafka", ...headers], rows)];
 }
 
 /** Returns an empty cell if the row is not a rate or has no Kafka comparison. */

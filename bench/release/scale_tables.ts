@@ -42,9 +42,9 @@ export function operationsTable({ rows }: { rows: readonly OperationRow[] }): st
 
 /** One column for each run. */
 export function largeClusterTable({ rows }: { rows: readonly LargeRow[] }): string {
-  const head = rows.map(({ name, side }) => `\`${name}\`${side === "kafka" ? ", Apache Kafka" : ""}`);
+  const header = rows.map(({ name, side }) => `\`${name}\`${side === "kafka" ? ", Apache Kafka" : ""}`);
   const lines = Object.entries({ partitions: "Partitions", ...FIGURE_TITLES })
     .filter(([figure]) => rows.some((row) => figure in row))
     .map(([figure, title]) => [title, ...rows.map((row) => (figure in row ? shortNumber(Number(row[figure])) : ""))]);
-  return markdownTable(["", ...head], lines);
+  return markdownTable(["", ...header], lines);
 }

@@ -24,12 +24,12 @@ export const VOLUME_ROWS: Readonly<Record<string, string>> = {
 };
 
 /** A weak row has a fixed rate too, but the question there is how much of it is carried. */
-export function isJudgedByLatency(row: RowResult): boolean {
+export function isComparedByLatency(row: RowResult): boolean {
   return isLatencyRow(row) && row.volume!.kind !== "weak";
 }
 
 function figureText(row: RowResult, { isWarm, medians }: SideResult): string {
-  const text = isJudgedByLatency(row)
+  const text = isComparedByLatency(row)
     ? `${shortNumber(medians["ackP50Ms"]!)}; ${shortNumber(medians["ackP99Ms"]!)} ms`
     : shortNumber(medians["megabytesPerSecond"]!);
   return isWarm ? text : `${text}\\*`;
@@ -37,7 +37,7 @@ function figureText(row: RowResult, { isWarm, medians }: SideResult): string {
 
 /** Millrace divided by Kafka, which are the sides in that order. */
 export function volumeRatio(row: RowResult): SideResult["ratios"][string] {
-  return row.sides[1]!.ratios[isJudgedByLatency(row) ? "ackP99Ms" : "recordsPerSecond"]!;
+  return row.sides[1]!.ratios[isComparedByLatency(row) ? "ackP99Ms" : "recordsPerSecond"]!;
 }
 
 export function volumesTable({ rows }: Zones): string {
@@ -55,6 +55,6 @@ export function volumesTable({ rows }: Zones): string {
       bySide(({ bound }) => bound),
     ];
   });
-  const head = ["MB/s", "Millrace", "Apache Kafka", "Ratio (range)", "Written per byte", "Requests per MiB", "Bound"];
-  return withWarmUpNote(markdownTable(head, cells), rows);
+  const header = ["MB/s", "Millrace", "Apache Kafka", "Ratio (range)", "Written per byte", "Requests per MiB", "Bound"];
+  return withWarmUpNote(markdownTable(header, cells), rows);
 }

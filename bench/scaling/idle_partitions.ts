@@ -8,11 +8,11 @@ import { secondsSince, tell } from "./large_run.ts";
 import type { Figures, LargeRun } from "./large_run.ts";
 
 /** Longer than two periodic checkpoints, which still have work from the writes. */
-const SETTLE_MS = 130_000;
+const IDLE_WAIT_MS = 130_000;
 const IDLE_MS = 60_000;
 
 async function idleCosts(pid: number): Promise<Figures> {
-  await Bun.sleep(SETTLE_MS);
+  await Bun.sleep(IDLE_WAIT_MS);
   const usedS = processCpuSeconds(pid);
   await Bun.sleep(IDLE_MS);
   const idleCpuPercent = ((processCpuSeconds(pid) - usedS) * 100_000) / IDLE_MS;

@@ -31,8 +31,8 @@ export function summaryOf(told: readonly Told[]): Table {
   const rows = [
     ...ratios,
     ["Start with TLS and SCRAM", `${worst("start", "moreMs")} ms more`],
-    ["Memory per unauthenticated connection, worst behavior", `${worst("stranger", "kibEach")} KiB`],
-    ["Producer p99 beside 500 such connections a second, worst behavior", `${worst("stranger", "ratio")} x`],
+    ["Memory per unauthenticated connection, worst behavior", `${worst("unauthenticated", "kibEach")} KiB`],
+    ["Producer p99 with 500 such connections a second, worst behavior", `${worst("unauthenticated", "ratio")} x`],
   ];
-  return { head: ["Measure", "Result"], rows };
+  return { header: ["Measure", "Result"], rows };
 }

@@ -3,8 +3,8 @@ import { quantile } from "../../engine/tools/bench/statistics.ts";
 import type { ClientName, Timed } from "./clients.ts";
 import { preferredLeaderOf } from "./cluster.ts";
 
-/** A cluster has this long to react before its latency counts as settled. */
-export const SETTLED_SECONDS = 10;
+/** A cluster has this long to react before its latency counts as steady. */
+export const REACTION_SECONDS = 10;
 
 export interface Window {
   readonly beganMs: number;
@@ -17,9 +17,9 @@ export interface Figures {
   /** On the partitions that healthy nodes led when the fault began. */
   readonly othersLongestMs: number;
   readonly ownLongestMs: number;
-  /** On all partitions, after `SETTLED_SECONDS`. */
-  readonly settledP50Ms: number;
-  readonly settledP99Ms: number;
+  /** On all partitions, after `REACTION_SECONDS`. */
+  readonly steadyP50Ms: number;
+  readonly steadyP99Ms: number;
   readonly failed: number;
 }
 
@@ -39,12 +39,12 @@ export function figuresOf(all: readonly Timed[], { beganMs, endedMs, sickId }: W
     return Math.round(quantile(latencies, fraction));
   };
   const isOwn = ({ partition }: Timed): boolean => preferredLeaderOf(partition) === sickId;
-  const isSettled = ({ dueMs }: Timed): boolean => dueMs >= beganMs + SETTLED_SECONDS * 1_000;
+  const isSteady = ({ dueMs }: Timed): boolean => dueMs >= beganMs + REACTION_SECONDS * 1_000;
   return {
     othersLongestMs: latency(1, (record) => !isOwn(record)),
     ownLongestMs: latency(1, isOwn),
-    settledP50Ms: latency(0.5, isSettled),
-    settledP99Ms: latency(0.99, isSettled),
+    steadyP50Ms: latency(0.5, isSteady),
+    steadyP99Ms: latency(0.99, isSteady),
     failed: all.filter(({ latencyMs }) => latencyMs < 0).length,
   };
 }

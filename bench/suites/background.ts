@@ -1,4 +1,4 @@
-/** An ack's latency under a steady load on a simulated cloud volume, alone and beside each background job. */
+/** An ack's latency under a steady load on a simulated cloud volume, alone and during each background job. */
 import { parseArgs } from "node:util";
 import { median } from "../../engine/tools/bench/statistics.ts";
 import { CloudVolume } from "../../test/support/programs/cloud_volume.ts";
@@ -90,7 +90,7 @@ async function slice(job: Job, entry: string): Promise<Slice> {
   return { p50Ms: latencyUs.p50 / 1_000, p99Ms: latencyUs.p99 / 1_000, jobMibPerSecond };
 }
 
-const head = ["Beside", "Checkout", "p50, ms", "p99, ms", "The job, MiB/s"];
+const header = ["During", "Checkout", "p50, ms", "p99, ms", "The job, MiB/s"];
 const rows: string[][] = [];
 try {
   await volume?.untilTouched();
@@ -105,5 +105,5 @@ try {
 } finally {
   volume?.remove();
 }
-keepRawData({ table: { head, rows } });
-console.log(markdownTable(head, rows));
+keepRawData({ table: { header, rows } });
+console.log(markdownTable(header, rows));

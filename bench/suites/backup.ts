@@ -34,4 +34,4 @@ for (const [name, command] of Object.entries(STEPS)) {
   console.log(`${name.padEnd(13)} ${seconds.toFixed(2)} s, ${cpu.toFixed(2)} s of processor`);
   rows.push([name, seconds.toFixed(2), cpu.toFixed(2)]);
 }
-keepRawData({ table: { head: ["", "Elapsed, s", "CPU, s"], rows } });
+keepRawData({ table: { header: ["", "Elapsed, s", "CPU, s"], rows } });

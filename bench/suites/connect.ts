@@ -29,7 +29,7 @@ const SCENARIOS: Record<string, { readonly titles: readonly string[]; readonly s
   writers: { titles: ["100 writers of one record, records/s"], sides: CLIENTS },
   read: { titles: ["Read, records/s"], sides: CLIENTS },
   get: { titles: ["`get`, 100 in flight, lookups/s"], sides: ["millrace", "valkey"] },
-  followers: { titles: ["Time of an append beside 10,000 followers, over alone"] },
+  followers: { titles: ["Time of an append with 10,000 followers, over alone"] },
   takeover: { titles: ["Longest write when the owner is killed, ms"] },
   latency: {
     titles: [
@@ -103,6 +103,6 @@ for (const runtime of [BUN, DENO]) {
     }
   }
 }
-const head = ["", "Runtime", "Millrace", "Best peer", "Ratio"];
-keepRawData({ table: { head, rows }, report });
-console.log(values.json === true ? JSON.stringify(report) : markdownTable(head, rows));
+const header = ["", "Runtime", "Millrace", "Best peer", "Ratio"];
+keepRawData({ table: { header, rows }, report });
+console.log(values.json === true ? JSON.stringify(report) : markdownTable(header, rows));

@@ -72,14 +72,14 @@ if (problem !== null) throw new Error(problem);
 const host = await ContainerHost.start();
 try {
   const figures = await measure(host, rounds);
-  const head = [
+  const header = [
     "Image, MB",
     "Start until ready, ms",
     "The same for an empty container",
     "Idle memory, MiB",
     "Of that anonymous",
   ];
-  keepRawData({ table: { head, rows: [Object.values(figures).map((value) => value.toFixed(0))] }, figures });
+  keepRawData({ table: { header, rows: [Object.values(figures).map((value) => value.toFixed(0))] }, figures });
   if (values.json === true) console.log(JSON.stringify(figures));
   else for (const [name, value] of Object.entries(figures)) console.log(`${name.padEnd(18)} ${value.toFixed(0)}`);
 } finally {

@@ -43,7 +43,7 @@ const ROWS: readonly { title: string; steps: readonly string[]; sides?: readonly
   ...[
     { title: "First ten events of a key: CPU with a million over CPU with 1,000", steps: ["first-page"] },
     { title: "Last ten events of a key: the same ratio", steps: ["last-page"] },
-    { title: "An append beside 1,000 idle followers of other keys: CPU over CPU alone", steps: ["followers"] },
+    { title: "An append with 1,000 idle followers of other keys: CPU over CPU alone", steps: ["followers"] },
     { title: "Disk at rest after overwrites of 1,000 keys, MiB", steps: ["disk-few"], roundsMax: 1 },
     { title: "Disk at rest: 500,000 keys, MiB", steps: ["disk-many"], roundsMax: 1 },
     {
@@ -111,6 +111,6 @@ const cells = report.map(({ millrace, ratio, sqlite, title }) => [
   sqlite === undefined ? "" : shortNumber(sqlite),
   ratio === undefined ? "" : intervalText(ratio),
 ]);
-const head = ["", "Millrace", "SQLite", "Ratio"];
-keepRawData({ table: { head, rows: cells }, report });
-console.log(values.json === true ? JSON.stringify(report) : markdownTable(head, cells));
+const header = ["", "Millrace", "SQLite", "Ratio"];
+keepRawData({ table: { header, rows: cells }, report });
+console.log(values.json === true ? JSON.stringify(report) : markdownTable(header, cells));

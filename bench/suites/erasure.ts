@@ -103,10 +103,10 @@ for (let round = 0; round <= rounds; round++) {
       .join(", ")}`,
   );
 }
-const head = [`${gib} GiB in ${segmentCount} segments`, "First erasure", "Later ones"];
+const header = [`${gib} GiB in ${segmentCount} segments`, "First erasure", "Later ones"];
 const rows = TITLES.map((title, at) => {
   const [first, ...later] = samples.map((figures) => figures[at]!);
   return [title, shortNumber(first!), shortNumber(median(later))];
 });
-keepRawData({ table: { head, rows }, samples });
-console.log(values.json === true ? JSON.stringify({ titles: TITLES, samples }) : markdownTable(head, rows));
+keepRawData({ table: { header, rows }, samples });
+console.log(values.json === true ? JSON.stringify({ titles: TITLES, samples }) : markdownTable(header, rows));

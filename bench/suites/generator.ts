@@ -138,5 +138,5 @@ for (const one of CASES) {
   rows.push([one.name, text(first), text(second)]);
   await target.stop();
 }
-keepRawData({ table: { head: ["Load", "`millrace bench`", "C generator"], rows } });
+keepRawData({ table: { header: ["Load", "`millrace bench`", "C generator"], rows } });
 process.exit(0);

@@ -79,7 +79,7 @@ async function fill(port: number, topicCount: number): Promise<void> {
   client.close();
 }
 
-async function page(): Promise<void> {
+async function largeScrape(): Promise<void> {
   const probe = join(newDir(null, "probe"), "socket");
   const bunArguments = ["--preload", join(import.meta.dir, "../load/stall_probe.ts")];
   const broker = await startMillrace({ ...MEASURED, bunArguments, environment: { MILLRACE_STALL_PROBE: probe } });
@@ -105,9 +105,9 @@ async function page(): Promise<void> {
   console.log(
     `processor time, with the probe's: ${cpuMs.toFixed(0)} ms a scrape; memory: ${processMemory(broker.pid).residentMib.toFixed(0)} MiB`,
   );
-  const head = ["Response", "Scrape", "Longest turn of the event loop"];
+  const header = ["Response", "Scrape", "Longest turn of the event loop"];
   const row = [`${(first.bytes / 1e6).toFixed(1)} MB`, ...[times, turns].map((ms) => `${median(ms).toFixed(1)} ms`)];
-  keepRawData({ table: { head, rows: [row] }, times, turns });
+  keepRawData({ table: { header, rows: [row] }, times, turns });
   await broker.stop();
 }
 
@@ -148,4 +148,4 @@ async function cost(): Promise<void> {
 }
 
 if (what !== "page" && what !== "cost") throw new Error("usage: bun bench/run.ts metrics page|cost");
-await (what === "page" ? page : cost)();
+await (what === "page" ? largeScrape : cost)();

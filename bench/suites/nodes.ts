@@ -16,7 +16,7 @@ import { keepRawData } from "../raw_data.ts";
 
 const ROW_NAMES = [START, ...EVENTS].map(({ name }) => name);
 const USAGE = `bun bench/run.ts nodes [ROW...] [options]      rows: ${ROW_NAMES.join(" ")}; without any, all
-  --vs kafka           three nodes of Apache Kafka beside, samples in turn
+  --vs kafka           three nodes of Apache Kafka as well, samples in turn
   --samples N          of each row and side, in place of the row's own numbers
   --set KEY=VALUE      a property of Millrace's (flush.mode is os, as Kafka does not sync); may be repeated
   --json               a line of JSON for each figure, with its samples`;
@@ -132,7 +132,7 @@ try {
     `${label.trim()}, ${unit}`,
     ...[millrace, kafka].map((value) => (value === null ? "" : shortNumber(value))),
   ]);
-  keepRawData({ table: { head: ["", "Millrace", "Apache Kafka"], rows }, lines });
+  keepRawData({ table: { header: ["", "Millrace", "Apache Kafka"], rows }, lines });
 } finally {
   await Program.killAll();
 }

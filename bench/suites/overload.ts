@@ -15,7 +15,7 @@ import { useSameCongestionControl } from "../load/congestion.ts";
 import { keepRawData } from "../raw_data.ts";
 
 const USAGE = `bun bench/run.ts overload [options]
-  --vs kafka         three nodes of Apache Kafka beside, rows in turn
+  --vs kafka         three nodes of Apache Kafka as well, rows in turn
   --steady N,N       producers that send for --seconds (default 4,20,40,200)
   --burst N,N        producers that send five batches each, all at once (default 200,1000)
   --seconds N        of each steady row, and half of the warm-up (default 10)
@@ -149,7 +149,7 @@ try {
       ...Object.keys(COLUMNS).map((column) => own.map((side) => side[column]).join(" / ")),
     ],
   );
-  keepRawData({ table: { head: ["Producers", ...Object.values(COLUMNS)], rows: cells }, rows });
+  keepRawData({ table: { header: ["Producers", ...Object.values(COLUMNS)], rows: cells }, rows });
   if (flags.json !== true) console.table(rows);
 } finally {
   await Program.killAll();

@@ -20,7 +20,7 @@ import { processMemory } from "../load/machine.ts";
 import { bundledEntry } from "../load/targets.ts";
 import { keepRawData } from "../raw_data.ts";
 
-const root = mkdtempSync(join(tmpdir(), "millrace-page-"));
+const root = mkdtempSync(join(tmpdir(), "millrace-web-ui-"));
 const command = [process.execPath, bundledEntry(root)];
 const serve = () => startSite(join(root, "data"), ["--port", "0"], command);
 const figures = new Map<string, number[]>();
@@ -84,11 +84,11 @@ async function view(): Promise<void> {
     }
   }
   await started.stop();
-  await beside("sorting all by size", site, "topic-0-0", () => site.call("topics", { ...LIST, sort: "bytes" }));
+  await latencyDuring("sorting all by size", site, "topic-0-0", () => site.call("topics", { ...LIST, sort: "bytes" }));
 }
 
 /** Times `work` and another client's concurrent requests. */
-async function beside(name: string, site: Site, topic: string, work: () => Promise<unknown>): Promise<void> {
+async function latencyDuring(name: string, site: Site, topic: string, work: () => Promise<unknown>): Promise<void> {
   const cluster = await Cluster.connect(site.broker, "bench");
   await cluster.topic(topic, false);
   const began = performance.now();
@@ -110,9 +110,9 @@ async function search(): Promise<void> {
   await site.create("text", 4);
   const input = `${"Some words of a message. ".repeat(8)}\n`.repeat(1_000_000);
   await mustRun([...command, "produce", "--bootstrap-server", site.broker, "--topic", "text"], { input });
-  await beside("no search", site, "text", () => Bun.sleep(2_000));
+  await latencyDuring("no search", site, "text", () => Bun.sleep(2_000));
   for (const start of ["newest", "oldest"] as const) {
-    await beside(`1,000,000 messages from the ${start}`, site, "text", () =>
+    await latencyDuring(`1,000,000 messages from the ${start}`, site, "text", () =>
       site.walk("text", { start, text: "absent" }),
     );
   }
@@ -126,10 +126,10 @@ async function start(other?: string): Promise<void> {
       const began = performance.now();
       const child = Bun.spawn([...words, "--port", "0", "--dir", join(root, name)], { stderr: "ignore" });
       await child.stdout.getReader().read();
-      if (round > 0) note(`ready ${name} the page, ms`, performance.now() - began);
+      if (round > 0) note(`ready ${name} the web UI, ms`, performance.now() - began);
       if (round % 20 === 19) {
         await Bun.sleep(3_000);
-        note(`idle ${name} the page, MiB`, processMemory(child.pid).residentMib);
+        note(`idle ${name} the web UI, MiB`, processMemory(child.pid).residentMib);
       }
       child.kill();
       await child.exited;
@@ -150,7 +150,10 @@ try {
     );
   const rows = Array.from(figures, ([name, values]) => [name, quantile(values, 0.5).toFixed(0)]);
   const views = rows.filter(([name]) => !name!.includes("another client"));
-  keepRawData({ table: { head: ["With 10,000 topics", "Median"], rows: views }, samples: Object.fromEntries(figures) });
+  keepRawData({
+    table: { header: ["With 10,000 topics", "Median"], rows: views },
+    samples: Object.fromEntries(figures),
+  });
   console.table(Object.fromEntries(Array.from(figures, ([name, values]) => [name, row(values)])));
 } finally {
   await Program.killAll();

@@ -52,13 +52,13 @@ const SCENARIOS: Record<Scenario, readonly string[]> = {
   "work-1": ["Done one at a time, jobs/s"],
   latency: ["From `add` to the handler, p50, ms", "From `add` to the handler, p99, ms"],
   delayed: [
-    `Lateness of a due job beside ${shortNumber(delayedCount)} delayed ones, p99, ms`,
+    `Lateness of a due job among ${shortNumber(delayedCount)} delayed ones, p99, ms`,
     "The server's resident memory with them, MiB",
     "Its growth since the start, MiB",
   ],
 };
 
-/** Valkey needs no snapshots beside its log, and they would cost it time. */
+/** Valkey needs no snapshots in addition to its log, and they would cost it time. */
 function start(side: Side): Promise<SingleServer> {
   return side === "millrace" ? oneNode() : valkey(side, "--save", "");
 }
@@ -107,6 +107,6 @@ for (const [scenario, titles] of Object.entries(SCENARIOS) as [Scenario, readonl
     rows.push([title, shortNumber(median(ours!)), ...versus]);
   }
 }
-const head = ["", "Millrace", "BullMQ, `always`", "Ratio", "BullMQ, `everysec`", "Ratio"];
-keepRawData({ table: { head, rows }, peer: { ...BULLMQ_VERSIONS, client: values.client }, report });
-console.log(values.json === true ? JSON.stringify(report) : markdownTable(head, rows));
+const header = ["", "Millrace", "BullMQ, `always`", "Ratio", "BullMQ, `everysec`", "Ratio"];
+keepRawData({ table: { header, rows }, peer: { ...BULLMQ_VERSIONS, client: values.client }, report });
+console.log(values.json === true ? JSON.stringify(report) : markdownTable(header, rows));

@@ -1,4 +1,4 @@
-/** The broker's CPU time for a fixed amount of reading by Java clients, beside a warm Kafka or another checkout. */
+/** The broker's CPU time for a fixed amount of reading by Java clients, compared with a warm Kafka or another checkout. */
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { CloudVolume, whyNoCloudVolumes } from "../../test/support/programs/cloud_volume.ts";

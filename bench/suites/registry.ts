@@ -157,7 +157,7 @@ try {
     millrace: millrace!,
     karapace: karapace!,
   }));
-  const head = ["", "Millrace", "Karapace", "Millrace / Karapace"];
+  const header = ["", "Millrace", "Karapace", "Millrace / Karapace"];
   const cells = [
     ...rows.map(({ karapace, millrace, title }) => [
       title,
@@ -171,8 +171,8 @@ try {
       "",
     ]),
   ];
-  keepRawData({ table: { head, rows: cells }, rates, starts, kit });
-  console.log(values.json === true ? JSON.stringify({ rows, kit }) : markdownTable(head, cells));
+  keepRawData({ table: { header, rows: cells }, rates, starts, kit });
+  console.log(values.json === true ? JSON.stringify({ rows, kit }) : markdownTable(header, cells));
 } finally {
   await Program.killAll();
   rmSync(root, { recursive: true, force: true });

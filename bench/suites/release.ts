@@ -7,7 +7,7 @@ import { openWorkspace } from "../../engine/tools/bench/workspace.ts";
 import { machineFacts } from "../load/machine.ts";
 import { newDir } from "../load/targets.ts";
 import { RAW_DATA_VARIABLE } from "../raw_data.ts";
-import { PLAN, SINGLE_NODE } from "../release/plan.ts";
+import { HEADLINE, PLAN, SINGLE_NODE } from "../release/plan.ts";
 import type { PlannedMeasurement } from "../release/plan.ts";
 import { render, store } from "../release/publish.ts";
 import { RESULTS, ROOT, currentData, currentResult, currentVersion } from "../release/results.ts";
@@ -22,7 +22,8 @@ const USAGE = `bun bench/run.ts release [options]      needs an idle machine, ro
   --render         makes the tables and charts from the stored data, and measures nothing
   --to DIR         writes everything there instead of into bench/results and the manual
   --minutes N, --steal-max X, --foreign-max X, --quick
-                   go to single-node; without --only or --missing, nothing else is measured`;
+                   go to single-node; without --only or --missing, nothing else is measured.
+                   headline takes --steal-max and --foreign-max too, as shares such as 0.1`;
 /** A suite that takes this many times its planned minutes, and ten more, will not end. */
 const OVERDUE = 3;
 const DISK_PROBE_MS = 1_000;
@@ -53,6 +54,10 @@ const singleNodeFlags = [
   ),
   ...(flags.quick === true ? ["--quick"] : []),
 ];
+/** `millrace bench` takes these shares in percent. */
+const headlineFlags = (["steal-max", "foreign-max"] as const).flatMap((name) =>
+  flags[name] === undefined ? [] : [`--${name}`, String(Math.round(100 * Number(flags[name])))],
+);
 
 /** The scenarios of single-node that this code has no result of, or only a failed one. */
 function missingScenarios(): string[] {
@@ -65,7 +70,7 @@ function missingScenarios(): string[] {
 /** Another command, such as that of `clients --publish`, may have stored only some of the rows. */
 function isMissing(one: PlannedMeasurement): boolean {
   if (one === SINGLE_NODE) return missingScenarios().length > 0;
-  return currentResult(one.name, folder)?.command.join() !== one.command.join();
+  return currentResult(one.name, folder)?.command.slice(0, one.command.length).join() !== one.command.join();
 }
 
 function isChosen(one: PlannedMeasurement): boolean {
@@ -79,7 +84,8 @@ async function measure(planned: PlannedMeasurement): Promise<boolean> {
   const isSingleNode = planned === SINGLE_NODE;
   const rows = isSingleNode && scenarios.length === 0 && flags.missing === true ? missingScenarios() : scenarios;
   const chosenRows = rows.length === 0 || rows.length === ROWS.length ? [] : ["--only", rows.join()];
-  const command = [...planned.command, ...(isSingleNode ? [...singleNodeFlags, ...chosenRows] : [])];
+  const more = isSingleNode ? [...singleNodeFlags, ...chosenRows] : planned === HEADLINE ? headlineFlags : [];
+  const command = [...planned.command, ...more];
   const file = join(scratch, "raw.json");
   const machine = { ...machineFacts(), disk: await measureDisk(workspace, DISK_PROBE_MS) };
   const beganMs = performance.now();

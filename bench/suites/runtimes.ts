@@ -140,6 +140,6 @@ const cells = report.map(({ results, title }) => [
     ].join("; "),
   ),
 ]);
-const head = ["", ...RUNTIMES.map(({ name }) => name)];
-keepRawData({ table: { head, rows: cells }, report });
-console.log(values.json === true ? JSON.stringify(report) : markdownTable(head, cells));
+const header = ["", ...RUNTIMES.map(({ name }) => name)];
+keepRawData({ table: { header, rows: cells }, report });
+console.log(values.json === true ? JSON.stringify(report) : markdownTable(header, cells));

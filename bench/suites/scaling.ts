@@ -327,6 +327,6 @@ for (const { measure, name, size } of large) {
     (values.json === true ? process.stderr : process.stdout).write(line);
   }
 }
-keepRawData({ table: { head: ["Scenario", "Result"], rows: cells }, rows });
+keepRawData({ table: { header: ["Scenario", "Result"], rows: cells }, rows });
 if (values.json === true) console.log(JSON.stringify({ machine: machineFacts(), rows }));
 process.exit(0);

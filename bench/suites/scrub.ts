@@ -99,7 +99,7 @@ async function slice(mibPerSecond: number): Promise<Slice> {
 function report(slices: readonly (readonly Slice[])[]): void {
   const valuesOf = (rate: number, figure: keyof Slice): number[] =>
     slices[SCRUB_RATES.indexOf(rate)]!.map((one) => one[figure]);
-  const head = ["Scrub limit", "Verified, MiB/s", "p50, us", "Ratio (95%)", "p99, us", "Ratio (95%)"];
+  const header = ["Scrub limit", "Verified, MiB/s", "p50, us", "Ratio (95%)", "p99, us", "Ratio (95%)"];
   const rows = SCRUB_RATES.map((scrubRate) => [
     scrubRate === 0 ? "No scrub" : `${scrubRate} MiB/s`,
     median(valuesOf(scrubRate, "scrubbedMibPerSecond")).toFixed(0),
@@ -108,8 +108,8 @@ function report(slices: readonly (readonly Slice[])[]): void {
       scrubRate === 0 ? "" : intervalText(ratioOf(valuesOf(scrubRate, figure), valuesOf(0, figure))),
     ]),
   ]);
-  keepRawData({ table: { head, rows }, slices });
-  console.log(markdownTable(head, rows));
+  keepRawData({ table: { header, rows }, slices });
+  console.log(markdownTable(header, rows));
 }
 
 try {

@@ -1,18 +1,18 @@
 /**
  * Measures the overhead of TLS, authentication and ACLs for docs/performance/security.md.
  *
- *   bun bench/run.ts security [acls] [tls] [handshakes] [start] [strangers] [--vs-kafka] [--rounds 10] [--json]
+ *   bun bench/run.ts security [acls] [tls] [handshakes] [start] [unauthenticated] [--vs-kafka] [--rounds 10] [--json]
  */
 import { parseArgs } from "node:util";
 import { bundledEntry } from "../load/targets.ts";
 import type { Run } from "../security/sides.ts";
 import { acls, handshakes, start, tls } from "../security/speed.ts";
-import { strangers } from "../security/strangers.ts";
+import { unauthenticated } from "../security/unauthenticated.ts";
 import { keepRawData } from "../raw_data.ts";
 import { summaryOf } from "../security/summary.ts";
 import type { Told } from "../security/summary.ts";
 
-const ROWS = new Map(Object.entries({ acls, tls, handshakes, start, strangers }));
+const ROWS = new Map(Object.entries({ acls, tls, handshakes, start, unauthenticated }));
 
 const { positionals, values } = parseArgs({
   allowPositionals: true,

@@ -1,4 +1,4 @@
-/** What one sick machine of three costs steady clients, beside Apache Kafka. */
+/** What one sick machine of three costs steady clients, compared with Apache Kafka. */
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { cpus } from "node:os";
 import { join } from "node:path";
@@ -16,7 +16,7 @@ import type { Kind } from "../nodes/trio.ts";
 import { CLIENTS, Clients, PRODUCERS } from "../sick/clients.ts";
 import { NODE_IDS, createTopics, makeWhole, startNodes, watchChanges } from "../sick/cluster.ts";
 import { FAULTS } from "../sick/faults.ts";
-import { SETTLED_SECONDS, figuresOf } from "../sick/figures.ts";
+import { REACTION_SECONDS, figuresOf } from "../sick/figures.ts";
 import { CGROUPS, Machine, createBridge } from "../sick/machine.ts";
 import { keepRawData } from "../raw_data.ts";
 import type { SickRow } from "../sick/figures.ts";
@@ -24,7 +24,7 @@ import type { SickRow } from "../sick/figures.ts";
 const USAGE = `bun bench/run.ts sick [FAULT[@controller]...] [options]   without rows: every fault, on a broker and on the controller
   faults           ${[...FAULTS.keys()].join(" ")}
   --vs kafka       also runs the rows on Apache Kafka
-  --seconds N      how long each fault lasts, over ${SETTLED_SECONDS} (default 20, and 40 for cut and off)
+  --seconds N      how long each fault lasts, over ${REACTION_SECONDS} (default 20, and 40 for cut and off)
   --set KEY=VALUE  a property of Millrace's; may be repeated
   --logs DIR       saves what the nodes printed
   --json           a line of JSON for each row
@@ -32,9 +32,9 @@ Needs root, cgroup v1, a JDK, a C compiler, unshare, ip, nft and mkfs.ext4.`;
 /** The warm-up ends after a slice in which the first node's JIT compilers were nearly idle. */
 const WARM_SLICE_MS = 30_000;
 const WARM_SLICES_MAX = 10;
-/** New clients connect and settle before the fault. */
+/** New clients connect and reach a steady rate before the fault. */
 const LEAD_MS = 3_000;
-const HEAD = ["client", "others-longest", "own-longest", "settled-p50", "settled-p99", "failed"];
+const HEADER = ["client", "others-longest", "own-longest", "steady-p50", "steady-p99", "failed"];
 
 function refuse(reason: string): never {
   console.error(`${reason}\n\n${USAGE}`);
@@ -61,7 +61,7 @@ const allRows = [...FAULTS.keys()].flatMap((name) => (name === "none" ? [name] :
 const rows = positionals.length > 0 ? positionals : allRows;
 for (const row of rows) if (!allRows.includes(row)) refuse(`${row}: no such row`);
 if (flags.vs !== undefined && flags.vs !== "kafka") refuse(`--vs ${flags.vs}: write kafka`);
-if (!(Number(flags.seconds ?? Infinity) > SETTLED_SECONDS)) refuse(`--seconds ${flags.seconds}: too short`);
+if (!(Number(flags.seconds ?? Infinity) > REACTION_SECONDS)) refuse(`--seconds ${flags.seconds}: too short`);
 if (process.getuid?.() !== 0 || !existsSync(`${CGROUPS}/blkio/tasks`)) refuse("this needs root and cgroup v1");
 if (flags.logs !== undefined) mkdirSync(flags.logs, { recursive: true });
 
@@ -102,7 +102,7 @@ async function measure(side: string, row: string): Promise<void> {
   if (changes.movedMs !== null) console.log(`Other nodes led its partitions after ${changes.movedMs} ms.`);
   console.log(`The CPUs were ${load.busyPercent}% busy, with ${load.stealPercent}% steal.`);
   const cells = figures.map((each) => Object.values(each).map(String));
-  console.log(tableText(HEAD, cells));
+  console.log(tableText(HEADER, cells));
 }
 
 async function measureSide(kind: Kind): Promise<void> {

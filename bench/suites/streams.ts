@@ -30,7 +30,7 @@ const LONG_STREAMS = [
   { count: 200_000, bytes: 256 },
   { count: 4_000, bytes: 65_536 },
 ];
-const SETTLE_MS = 3_000;
+const IDLE_WAIT_MS = 3_000;
 /** The Rust server keeps a descriptor for each stream. */
 const DESCRIPTORS = Number(/open files +\S+ +(\d+)/.exec(readFileSync("/proc/self/limits", "utf8"))?.[1] ?? Infinity);
 
@@ -76,7 +76,7 @@ async function idleStreams(side: Side, count: number): Promise<number[]> {
   const dir = newDir(null, side);
   const figures: number[] = [];
   const noteMemory = async ({ pid }: StreamServer): Promise<void> => {
-    await Bun.sleep(SETTLE_MS);
+    await Bun.sleep(IDLE_WAIT_MS);
     figures.push(processMemory(pid).residentMib);
   };
   {
@@ -146,7 +146,7 @@ for (const [scenario, { run, titles }] of Object.entries(SCENARIOS)) {
     rows.push([title, shortNumber(median(ours!)), ...versus, empty ? shortNumber(median(empty)) : ""]);
   }
 }
-const head = ["", "Millrace", "Rust server", "Ratio", "Empty handler"];
-keepRawData({ table: { head, rows }, peer: { "durable-streams": RUST_VERSION }, report });
-console.log(values.json === true ? JSON.stringify(report) : markdownTable(head, rows));
+const header = ["", "Millrace", "Rust server", "Ratio", "Empty handler"];
+keepRawData({ table: { header, rows }, peer: { "durable-streams": RUST_VERSION }, report });
+console.log(values.json === true ? JSON.stringify(report) : markdownTable(header, rows));
 process.exit(0);

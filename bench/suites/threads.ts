@@ -145,9 +145,9 @@ try {
     slices.push(await measure(row, `threads-${index}`, sides, rounds));
     rows.push(cellsOf(row, slices.at(-1)!));
   }
-  const head = ["", "event loop", "all threads", "projected, 8 cores", "projected, 32 cores"];
-  keepRawData({ table: { head, rows }, slices });
-  console.log(markdownTable(head, rows));
+  const header = ["", "event loop", "all threads", "projected, 8 cores", "projected, 32 cores"];
+  keepRawData({ table: { header, rows }, slices });
+  console.log(markdownTable(header, rows));
 } finally {
   for (const { target } of sides) await target.stop();
 }

@@ -33,7 +33,7 @@ try {
       console.log(flags.json === true ? JSON.stringify({ row, label, value }) : text);
     }
   }
-  keepRawData({ table: { head: ["Measure", "Result"], rows } });
+  keepRawData({ table: { header: ["Measure", "Result"], rows } });
 } finally {
   await Program.killAll();
 }

@@ -168,6 +168,6 @@ const cells = rows.map((row) => [
   shortNumber(row.apache),
   `${(row.millrace / row.apache).toFixed(2)} x`,
 ]);
-const head = ["", "Millrace", "ZooKeeper", "Millrace / ZooKeeper"];
-keepRawData({ table: { head, rows: cells }, samples: Object.fromEntries(results) });
-console.log(values.json === true ? JSON.stringify(rows) : markdownTable(head, cells));
+const header = ["", "Millrace", "ZooKeeper", "Millrace / ZooKeeper"];
+keepRawData({ table: { header, rows: cells }, samples: Object.fromEntries(results) });
+console.log(values.json === true ? JSON.stringify(rows) : markdownTable(header, cells));

@@ -19,7 +19,7 @@ import type { Figures } from "./tools.ts";
 
 const SEGMENTS = 100_000;
 const AT_ONCE = 500;
-const SETTLE_MS = 8_000;
+const IDLE_WAIT_MS = 8_000;
 const TOPIC = "long";
 
 /** Registers one segment per record. Each event gets its own batch, as when a broker writes it. */
@@ -84,7 +84,7 @@ async function startOn(s3: Seaweed, dir: string, count: number): Promise<Start> 
   const more = await secondsOf(() =>
     until(async () => (await offsetOf(port, TOPIC, SPECIAL.latestTiered)) === count - 1, 5),
   );
-  await Bun.sleep(SETTLE_MS);
+  await Bun.sleep(IDLE_WAIT_MS);
   const residentKib = Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))![1]);
   await stop();
   return { ready, loaded: ready + more, residentMib: residentKib / 1024 };

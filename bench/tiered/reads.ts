@@ -95,7 +95,7 @@ async function p99Ms({ pid, port }: Target): Promise<number> {
 }
 
 /** The producer's p99 while `sizes` is read. */
-async function p99MsBeside(broker: Target, sizes: AsyncIterable<number>): Promise<number> {
+async function p99MsDuring(broker: Target, sizes: AsyncIterable<number>): Promise<number> {
   const measured = p99Ms(broker);
   for await (const _ of sizes) if (Bun.peek.status(measured) !== "pending") break;
   return measured;
@@ -128,16 +128,16 @@ export async function* latency(s3: Seaweed, count: number): Figures {
           );
     broker = await startTiered(s3, { ...SMALL_CACHE, ...Object.fromEntries(limits) }, broker.dir);
     const { port } = broker;
-    const rounds: { alone: number; beside: number; plain: number }[] = [];
+    const rounds: { alone: number; during: number; plain: number }[] = [];
     while (rounds.length <= count) {
       await createTopic(port, { name: "backlog", partitions: 1, configs: { "segment.bytes": String(64 * MIB) } });
       await fill(port, "backlog", limitMib === Infinity ? 640 : 140);
       Bun.spawnSync(["sync"]);
-      const [alone, plain] = [await p99Ms(broker), await p99MsBeside(broker, plainTraffic(s3, limitMib))];
+      const [alone, plain] = [await p99Ms(broker), await p99MsDuring(broker, plainTraffic(s3, limitMib))];
       await configure(port, "backlog", "remote.storage.enable=true");
       await Bun.sleep(SLICE_MS / 4); // until the next look for work
       const from = Math.floor((end * (rounds.length % 4)) / (limitMib === Infinity ? 16 : 4));
-      rounds.push({ alone, plain, beside: await p99MsBeside(broker, consume(port, "history", from, end)) });
+      rounds.push({ alone, plain, during: await p99MsDuring(broker, consume(port, "history", from, end)) });
       tell(`latency, p99 in ms: ${JSON.stringify(rounds.at(-1))}`);
       await deleteTopic(port, "backlog");
       await Bun.sleep(SLICE_MS);
@@ -146,11 +146,11 @@ export async function* latency(s3: Seaweed, count: number): Figures {
     const what = limitMib === Infinity ? "without a limit" : `at ${limitMib} MiB/s each`;
     yield ["a producer's p99 alone, ms", medianOf(rounds, ({ alone }) => alone)];
     yield [
-      `  beside upload and cold reads ${what}, relative to that`,
-      medianOf(rounds, (round) => round.beside / round.alone),
+      `  during upload and cold reads ${what}, relative to that`,
+      medianOf(rounds, (round) => round.during / round.alone),
     ];
     yield [
-      "  beside another process that does the PUTs and GETs, relative to the p99 alone",
+      "  while another process does the PUTs and GETs, relative to the p99 alone",
       medianOf(rounds, (round) => round.plain / round.alone),
     ];
   }

@@ -26,7 +26,7 @@ const USAGE = `bun bench/run.ts zones [WORKLOAD@RTT_MS[:VARIANT...]...] [options
                      kafka:NETWORK:IO:FETCHERS is the cluster of the side kafka with these thread counts
   --rounds N         slices of each side in a row (default 3)
   --seconds N        measured time of a slice (default 5), after --lead N unmeasured seconds (default 1.5)
-  --settle N         unmeasured seconds after a volume has turned weak (default 10)
+  --transition N     unmeasured seconds after a volume has turned weak (default 10)
   --warm-kafka N     most seconds of warm-up for each Kafka side (default 600)
   --warm-millrace N  the same for each other side (default 60; on volumes without a Kafka side, 6 per workload)
   --tls              TLS in every row, for clients and for replication
@@ -69,7 +69,7 @@ function parseOptions(): Options {
       rounds: { type: "string", default: "3" },
       seconds: { type: "string", default: "5" },
       lead: { type: "string", default: "1.5" },
-      settle: { type: "string", default: "10" },
+      transition: { type: "string", default: "10" },
       "warm-kafka": { type: "string", default: "600" },
       "warm-millrace": { type: "string" },
       tls: { type: "boolean", default: false },
@@ -103,7 +103,7 @@ function parseOptions(): Options {
     rounds: Math.ceil(number("rounds", 1)),
     seconds: number("seconds", 0.5),
     leadSeconds: number("lead", 0),
-    settleSeconds: number("settle", 0),
+    transitionSeconds: number("transition", 0),
     warmKafkaSeconds: number("warm-kafka", 0),
     warmMillraceSeconds: number("warm-millrace", 0),
     isAllTls: values.tls,

@@ -11,7 +11,7 @@ import { volumeResultOf, volumesText } from "./volume_report.ts";
 import type { VolumeResult } from "./volume_report.ts";
 import type { WarmUp } from "./warm_up.ts";
 
-type Metric = Exclude<keyof Sample, "errors" | "volumes" | "settling">;
+type Metric = Exclude<keyof Sample, "errors" | "volumes" | "transition">;
 
 const LABELS: Readonly<Record<Metric, string>> = {
   recordsPerSecond: "records/s",
@@ -116,9 +116,9 @@ export function rowText(row: RowResult): string {
     .filter(({ samples }) => samples.some(({ recordsPerSecond }) => recordsPerSecond === 0))
     .map(({ name }) => `${name} STALLED: a slice without any ack is missing from its latency and CPU figures\n`);
   const limit = isLimited ? `; limited threads${isCapped ? " and machines" : ""} stand in for more cores` : "";
-  const head = `${title} (${PATH_TEXTS[path]}${isTls ? ", TLS" : ""}${limit})\n`;
+  const header = `${title} (${PATH_TEXTS[path]}${isTls ? ", TLS" : ""}${limit})\n`;
   const volumes = row.volume === null ? "" : volumesText(sides.map(({ name, onVolumes }) => [name, onVolumes!]));
-  return [head, figures, volumes, sides.length > 1 ? ratios : "", ...warnings, ...stalls].join("");
+  return [header, figures, volumes, sides.length > 1 ? ratios : "", ...warnings, ...stalls].join("");
 }
 
 export function ratioText(ratio: Ratio): string {

@@ -40,7 +40,7 @@ export interface Sample extends ClientFigures {
   /** By node, in a row on simulated volumes. */
   readonly volumes?: readonly VolumeFigures[];
   /** The MB/s of each second between a volume's turning weak and the window. */
-  readonly settling?: readonly number[];
+  readonly transition?: readonly number[];
 }
 
 export interface Timing {
@@ -48,7 +48,7 @@ export interface Timing {
   readonly leadSeconds: number;
   readonly seconds: number;
   /** Unmeasured load after a volume has turned weak. Absent: none turns weak. */
-  readonly settleSeconds?: number;
+  readonly transitionSeconds?: number;
   /** The share of a core to which each broker thread is limited in a limited row. Absent: no limit. */
   readonly threadShare?: number;
   /** How many such shares each machine has in a capped row. */
@@ -79,7 +79,7 @@ export async function takeSlice(
   const load = await clients[row.workload.client](row, servers.join(), await cluster.topicFor(row));
   using limit = limitFor(cluster, row, timing);
   await Bun.sleep(timing.leadSeconds * 1_000);
-  const settling = await weaken(volumes, load, row, timing);
+  const transition = await weaken(volumes, load, row, timing);
   if (row.idleSeconds > 0) await load.pause();
   await Bun.sleep(row.idleSeconds * 1_000);
   const unmeasured = await load.acknowledged();
@@ -121,17 +121,17 @@ export async function takeSlice(
         ),
       ),
     }),
-    ...(settling.length > 0 && { settling }),
+    ...(transition.length > 0 && { transition }),
   };
 }
 
 /** In a weak row, weakens the volume and returns the MB/s of each second that follows. */
-async function weaken(volumes: Volumes, load: RunningLoad, row: Row, { settleSeconds }: Timing): Promise<number[]> {
-  if (row.volume?.kind !== "weak" || settleSeconds === undefined) return [];
+async function weaken(volumes: Volumes, load: RunningLoad, row: Row, { transitionSeconds }: Timing): Promise<number[]> {
+  if (row.volume?.kind !== "weak" || transitionSeconds === undefined) return [];
   await volumes.limitFor(row, { isLastWeak: true });
   const beganMs = performance.now();
   const counts = [await load.acknowledged()];
-  for (let second = 1; second <= settleSeconds; second++) {
+  for (let second = 1; second <= transitionSeconds; second++) {
     await Bun.sleep(Math.max(0, beganMs + second * 1_000 - performance.now()));
     counts.push(await load.acknowledged());
   }

@@ -26,7 +26,7 @@ export interface VolumeResult {
   readonly idlePercent: number;
   readonly bound: Bound;
   /** MB/s in each second after a volume turned weak. */
-  readonly settling: readonly number[];
+  readonly transition: readonly number[];
 }
 
 export function volumeResultOf({ workload }: Row, samples: readonly Sample[]): VolumeResult {
@@ -38,12 +38,14 @@ export function volumeResultOf({ workload }: Row, samples: readonly Sample[]): V
   const idlePercent = medianOf(({ busyPercent, stealPercent }) => Math.max(0, 100 - busyPercent - stealPercent));
   const recordsPerSecond = medianOf((sample) => sample.recordsPerSecond);
   const ackP50Ms = medianOf((sample) => sample.ackP50Ms ?? Number.NaN);
-  const settling = (samples[0]!.settling ?? []).map((_, second) => medianOf((sample) => sample.settling![second]!));
+  const transition = (samples[0]!.transition ?? []).map((_, second) =>
+    medianOf((sample) => sample.transition![second]!),
+  );
   return {
     volumes,
     idlePercent,
     bound: boundOf(workload, { recordsPerSecond, ackP50Ms, idlePercent, volumes }),
-    settling,
+    transition,
   };
 }
 
@@ -59,9 +61,9 @@ export function volumesText(sides: readonly (readonly [name: string, result: Vol
       ]),
     ),
   );
-  const notes = sides.flatMap(([name, { bound, settling }]) => [
-    settling.length > 0
-      ? `${name}, MB/s in each second with a weak volume: ${settling.map(shortNumber).join(" ")}\n`
+  const notes = sides.flatMap(([name, { bound, transition }]) => [
+    transition.length > 0
+      ? `${name}, MB/s in each second with a weak volume: ${transition.map(shortNumber).join(" ")}\n`
       : "",
     bound === "CPUs"
       ? `${name} is BOUND BY THE CPUS, not by the volume: warm it up longer, or scale the volume down with :1/3\n`

@@ -16,12 +16,12 @@ const LOAD_BYTES_PER_SECOND_MAX = 500 * MIB;
 
 type Plan = Pick<
   Options,
-  "sides" | "leadSeconds" | "settleSeconds" | "seconds" | "warmKafkaSeconds" | "warmMillraceSeconds"
+  "sides" | "leadSeconds" | "transitionSeconds" | "seconds" | "warmKafkaSeconds" | "warmMillraceSeconds"
 >;
 
 /** Of a measured slice. */
-export function loadSeconds({ volume }: Row, { leadSeconds, seconds, settleSeconds = 0 }: Timing): number {
-  return leadSeconds + (volume?.kind === "weak" ? settleSeconds : 0) + seconds;
+export function loadSeconds({ volume }: Row, { leadSeconds, seconds, transitionSeconds = 0 }: Timing): number {
+  return leadSeconds + (volume?.kind === "weak" ? transitionSeconds : 0) + seconds;
 }
 
 /** Enough for the longest slice and no more, because touching the memory takes most of the start. */

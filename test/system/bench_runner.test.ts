@@ -23,7 +23,7 @@ test.each(["zones", "release", "load", "reads"])("passes --help to the suite %s"
 
 test.each([
   [["zone"], "there is no suite zone"],
-  [["release", "--only", "zone"], "--only zone: choose from zones,"],
+  [["release", "--only", "zone"], "--only zone: choose from headline, zones,"],
   [["release", "--quick"], "say where to write with --to DIR"],
   [["release", "--fast"], "--fast"],
   [["reads", "--only", "tail,tails"], "--only tails: no such row"],

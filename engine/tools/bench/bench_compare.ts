@@ -156,7 +156,7 @@ export async function compare(flags: Flags, names: readonly string[], terminal: 
       touchMemory: flags.switch("no-touch") ? async () => {} : () => limit.run(() => touchMemory(host, world.machine)),
       calibrate: () => calibrationMs(world.crc32c, clock),
       onSlice: (slice, done) =>
-        limit.tell(`${done}/${pairs} pairs${sliceText({ sides, floor: floor?.facts ?? null }, slice)}`),
+        limit.tell(`${done}/${pairs} pairs${sliceText({ sides, floor: floor?.facts ?? null }, slice)}`, "measuring"),
     });
     const shape = { ...(cluster && { cluster }), ...(brokers > 1 && { brokers }), ...(disk && { disk }) };
     const comparison = { ...measured, ...shape };

@@ -21,9 +21,9 @@ import { SystemMachineWatch } from "./machine_watch.ts";
 import type { Side, StartOptions } from "./started_broker.ts";
 import { startCluster } from "./started_cluster.ts";
 import { MINUTE_MS, TimeLimit } from "./time_limit.ts";
-import { openWorkspace, prepared } from "./workspace.ts";
+import { openWorkspace, prepared, requireSpace } from "./workspace.ts";
 
-export const HEADLINE_MINUTES = 10;
+const HEADLINE_MINUTES = 10;
 /** Three replicas of a warm-up slice on a fast machine. */
 const BYTES_NEEDED = 6 * 2 ** 30;
 /** About what a measured slice adds to the page cache. */
@@ -51,11 +51,12 @@ export async function benchHeadline(flags: Flags, terminal: Terminal): Promise<n
     foreignShareMax: (flags.number("foreign-max") ?? FOREIGN_PERCENT_MAX) / 100,
   };
   checkPage(flags);
-  const host = openWorkspace(flags.text("dir"), BYTES_NEEDED);
+  const host = openWorkspace(flags.text("dir"));
   const clock = new SystemClock();
   const interrupted = interruption(clock);
   const tell = (line: string): void => terminal.error(`${line}\n`);
   await prepared(host, interrupted, requireJdk(host));
+  requireSpace(flags.text("dir"), BYTES_NEEDED);
   const given = { host, kafkaLibs: flags.text("kafka-libs") ?? null, tell };
   const then = `; after that, the benchmark takes at most ${counted(minutes, "minute")}`;
   const libs = await prepared(host, interrupted, kafkaLibs(given, then));

@@ -28,9 +28,10 @@ const HEADER = ["median of the pairs", ...Object.values(TITLES)];
 
 /** `emphasis` is the markup around the claim. */
 export function headlineSentence(ratio: number, kafkaVersion: string, emphasis: string = ""): string {
+  const factor = ratio.toFixed(ratio < 1.1 ? 2 : 1);
   return (
     `On three nodes with a ${HEADLINE_CLUSTER.rttMs} ms round trip, a default Java producer gets ` +
-    `${emphasis}${ratio.toFixed(ratio < 1.1 ? 2 : 1)} times the throughput of Apache Kafka ${kafkaVersion}${emphasis}, ` +
+    `${emphasis}${factor} times the throughput of Apache Kafka ${kafkaVersion}${emphasis}, ` +
     "although only Millrace fsyncs."
   );
 }
@@ -60,7 +61,8 @@ function conditionLines({ disk, facts, warmUps }: HeadlineReport): string[] {
     const { isWarm, seconds, slices } = warmUps[side];
     if (slices.length === 0) return `${TITLES[side]} had no warm-up.`;
     const state = isWarm ? "was warm" : "was still compiling";
-    return `${TITLES[side]} ${state} after ${Math.round(seconds)} s without the delay: ${sliceText(slices.at(-1)!)}.`;
+    const last = sliceText({ ...slices.at(-1)!, noise: null });
+    return `${TITLES[side]} ${state} after ${Math.round(seconds)} s without the delay: ${last}.`;
   });
   return [
     `Kafka's Java producer at its defaults, records of ${HEADLINE_LOAD.recordBytes} bytes, ` +

@@ -1,4 +1,5 @@
 /** What `millrace bench headline` measures, and what follows from its slices. */
+import { counted } from "../shell/units.ts";
 import type { ClusterShape } from "./cluster_shape.ts";
 import { diskWarnings } from "./disk_facts.ts";
 import type { DiskFacts } from "./disk_facts.ts";
@@ -71,7 +72,8 @@ export function summaryOf(samples: HeadlineSamples): HeadlineSummary {
   const warnings = [
     used.length < INTERVAL_COUNT_MIN &&
       `Too few pairs: ${used.length}, and an interval needs ${INTERVAL_COUNT_MIN}. Give more --minutes.`,
-    noisy > 0 && `Noisy: the machine was busy in ${noisy} of these ${used.length} pairs. Run again on an idle machine.`,
+    noisy > 0 &&
+      `Noisy: the machine was busy in ${noisy} of ${counted(used.length, "pair")}. Run again on an idle machine.`,
     failed > 0 && `Records failed or none was acknowledged in ${failed} of ${pairs.length} pairs, which are left out.`,
     coldWarning(samples, used),
     ...(disk === null ? [] : diskWarnings(disk)),

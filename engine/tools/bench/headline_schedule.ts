@@ -7,7 +7,7 @@ import { jitPercentMax, warmUntilQuiet } from "./jit_warm_up.ts";
 import { CLEANUP_MS } from "./time_limit.ts";
 import type { TimeLimit } from "./time_limit.ts";
 
-export const PAIRS_WANTED = 10;
+const PAIRS_WANTED = 10;
 const WARM_UP_SLICE: SliceTimes = { leadMs: 0, windowMs: 6_000 };
 export const MEASURED_SLICE: SliceTimes = { leadMs: 2_000, windowMs: 4_000 };
 /** Millrace's warm-up takes at most this share of the time, and at most a minute. */
@@ -34,6 +34,7 @@ export async function runSchedule(schedule: Schedule, samples: HeadlineSamples):
   await warmUp(schedule, samples, "millrace", Math.min(warmUpEndMs, limit.elapsedMs + millraceMs));
   await warmUp(schedule, samples, "kafka", warmUpEndMs);
   schedule.setRoundTrip(HEADLINE_CLUSTER.rttMs);
+  limit.announce(`measuring, until ${PAIRS_WANTED} pairs of slices are quiet`);
   while (quietPairs(samples.pairs).length < PAIRS_WANTED) samples.pairs.push(await takePair(schedule, samples));
 }
 
@@ -49,7 +50,7 @@ async function warmUp(schedule: Schedule, samples: HeadlineSamples, side: Headli
     const slice = await schedule.slice(side, WARM_UP_SLICE);
     own.slices.push(slice);
     own.seconds = (limit.elapsedMs - beganMs) / 1_000;
-    limit.announce(`warming up ${side}: ${sliceText({ ...slice, noise: null })}`);
+    limit.tell(`warming up ${side}: ${sliceText({ ...slice, noise: null })}`, `warming up ${side}`);
     return slice.jitPercent <= percentMax;
   });
 }
@@ -59,7 +60,7 @@ async function takePair({ limit, slice }: Schedule, { pairs }: HeadlineSamples):
   const pair: Partial<Record<HeadlineSide, HeadlineSlice>> = {};
   for (const side of pairs.length % 2 === 0 ? HEADLINE_SIDES : HEADLINE_SIDES.toReversed()) {
     pair[side] = await slice(side, MEASURED_SLICE);
-    limit.announce(`measuring pair ${pairs.length + 1}, ${side}: ${sliceText(pair[side])}`);
+    limit.tell(`pair ${pairs.length + 1}, ${side}: ${sliceText(pair[side])}`);
   }
   return pair as Pair;
 }

@@ -23,6 +23,7 @@ export class TimeLimit implements Disposable {
   readonly #options: TimeLimitOptions;
   readonly #startedMs: number;
   readonly #cancels: readonly Cancel[];
+  #activity: string = "starting";
   #cancelReminder: Cancel = ignore;
 
   constructor(options: TimeLimitOptions) {
@@ -60,14 +61,16 @@ export class TimeLimit implements Disposable {
     }
   }
 
-  /** Says what begins now, and repeats it while nothing else is said. */
+  /** Says what begins now. */
   announce(activity: string): void {
-    this.tell(activity);
-    this.#cancelReminder = this.#options.clock.every(SILENCE_MS_MAX, () => this.#print(`still ${activity}`));
+    this.tell(activity, activity);
   }
 
-  tell(line: string): void {
+  /** While nothing else is said, the current activity is repeated, so that a slow step does not look like a hang. */
+  tell(line: string, activity: string = this.#activity): void {
+    this.#activity = activity;
     this.#cancelReminder();
+    this.#cancelReminder = this.#options.clock.every(SILENCE_MS_MAX, () => this.#print(`still ${activity}`));
     this.#print(line);
   }
 
@@ -80,7 +83,7 @@ export class TimeLimit implements Disposable {
   }
 }
 
-export function clockText(ms: number): string {
+function clockText(ms: number): string {
   const seconds = Math.floor(ms / 1_000);
   return `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, "0")}`;
 }

@@ -15,11 +15,7 @@ import { SystemProcessHost } from "./process_host.ts";
  */
 export function openWorkspace(dir?: string, bytesNeeded: number = 0): SystemProcessHost {
   const parent = resolve(dir ?? tmpdir());
-  const free = freeBytes(parent);
-  if (free < bytesNeeded) {
-    const amounts = `has ${bytesText(free)} free, and this benchmark needs ${bytesText(bytesNeeded)}`;
-    throw new UsageError(`${parent} ${amounts}: free some space, or name another directory with --dir`);
-  }
+  requireSpace(parent, bytesNeeded);
   // A broker would take a new directory in there for a partition.
   if (existsSync(join(parent, META_PROPERTIES_FILE))) {
     throw new UsageError(`${parent} is a data directory: name another directory on the same disk with --dir`);
@@ -27,6 +23,14 @@ export function openWorkspace(dir?: string, bytesNeeded: number = 0): SystemProc
   const host = new SystemProcessHost(parent);
   process.once("exit", () => host.abandon());
   return host;
+}
+
+export function requireSpace(dir: string | undefined, bytesNeeded: number): void {
+  const parent = resolve(dir ?? tmpdir());
+  const free = freeBytes(parent);
+  if (free >= bytesNeeded) return;
+  const amounts = `has ${bytesText(free)} free, and this benchmark needs ${bytesText(bytesNeeded)}`;
+  throw new UsageError(`${parent} ${amounts}: free some space, or name another directory with --dir`);
 }
 
 export function freeBytes(dir: string): number {

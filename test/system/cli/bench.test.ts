@@ -10,8 +10,12 @@ const world = cliWorld();
 async function refused(...args: string[]): Promise<string> {
   const { code, error, out } = await millrace(["bench", ...args]);
   expect([code, out]).toEqual([1, ""]);
-  expect(error.trimEnd().split("\n").length).toBe(1);
+  expect(withoutProgress(error).trimEnd().split("\n").length).toBe(1);
   return error;
+}
+
+function withoutProgress(text: string): string {
+  return text.replaceAll(/^(This takes |\[\d+:\d\d of ).*\n/gm, "");
 }
 
 describe("bench", () => {
@@ -53,6 +57,7 @@ describe("bench", () => {
       JSON.parse(await printed(["bench", "compare", "millrace", there, ...args.split(" ")]));
     expect(leads.recordsPerSecond).toBe("too few pairs");
     expect(comparison.pairs).toBe(1);
+    expect(comparison.disk.fsyncsPerSecond).toBeGreaterThan(0);
     expect(comparison.sides[0].commandLine).toContain("serve --port");
     expect(comparison.sides[0].startMs).toBeGreaterThan(0);
     expect(comparison.ratios.recordsPerSecond.median).toBeGreaterThan(0);
@@ -104,7 +109,7 @@ describe("bench", () => {
 describe("Ctrl-C ends a comparison in one line and leaves nothing", () => {
   test.each([0, 1])("when broker %p is starting", async (started) => {
     const comparing = compareInGroup(`interrupted-${started}`);
-    while (comparing.left().length <= started) await Bun.sleep(5);
+    while (comparing.left().filter((name) => !name.includes("-disk-")).length <= started) await Bun.sleep(5);
     await comparing.interrupt();
   });
 
@@ -120,7 +125,7 @@ describe("Ctrl-C ends a comparison in one line and leaves nothing", () => {
 function compareInGroup(name: string) {
   const folder = join(world.root, name);
   mkdirSync(folder);
-  const args = [MAIN, "bench", "compare", "millrace", "millrace", "--first-warm-up", "1h"];
+  const args = [MAIN, "bench", "compare", "millrace", "millrace", "--first-warm-up", "60m"];
   const child = spawn(process.execPath, args, { detached: true, env: { ...process.env, TMPDIR: folder } });
   let printed = "";
   for (const stream of [child.stdout, child.stderr]) stream.on("data", (chunk) => (printed += chunk));
@@ -130,14 +135,14 @@ function compareInGroup(name: string) {
   const interrupt = async () => {
     process.kill(-child.pid!, "SIGINT");
     process.kill(child.pid!, "SIGINT"); // npm passes on what it got
-    expect([await ended, printed, left()]).toEqual([1, "millrace: interrupted\n", []]);
+    expect([await ended, withoutProgress(printed), left()]).toEqual([1, "millrace: interrupted\n", []]);
   };
   return { pid: child.pid!, left, interrupt };
 }
 
 describe("bench refuses in one line:", () => {
   test("a load that is none", async () => {
-    expect(await refused()).toContain("name what to measure: produce, fetch, latency, mixed, durable or compare");
+    expect(await refused()).toContain("name what to measure: produce, fetch, latency, mixed, durable, compare");
     expect(await refused("explode")).toContain("explode: name what to measure");
     expect(await refused("produce", "fetch")).toContain('unexpected "fetch"');
   });
@@ -152,6 +157,7 @@ describe("bench refuses in one line:", () => {
     ["127.0.0.1:1 --nodes 3", "127.0.0.1:1 is not started by this command"],
     ["millrace --brokers 0", "auto, or a number from 1 to 64"],
     ["millrace --brokers 2", "give --partitions 2 or more"],
+    ["millrace --minutes 1 --first-warm-up 30s", "leaves no time for a pair"],
     ["millrace --nodes 2", "give 1 or 3"],
     ["millrace --rtt-ms 20", "--rtt-ms needs --nodes 3"],
     ["millrace --nodes 3 --rtt-ms 201", "give at most 200"],

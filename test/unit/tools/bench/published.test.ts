@@ -35,6 +35,7 @@ function zoneRow(title: string, ...figures: number[]) {
       ackP99Ms: figure,
       cpuMicrosPerRecord: 1,
       jitPercent: 0,
+      volumes: [] as Sample["volumes"],
     }) as Sample;
   return resultOf(
     parseRows([title], false)[0]!,
@@ -93,7 +94,7 @@ test("the headline fits into the README", () => {
 
 test("the table of failures has both sides in each cell, and counts failed records", () => {
   const row = (side: string, ms: number, failed: number) => {
-    const figures = { othersLongestMs: ms, ownLongestMs: 2 * ms, settledP50Ms: 0, settledP99Ms: 3 * ms, failed };
+    const figures = { othersLongestMs: ms, ownLongestMs: 2 * ms, steadyP50Ms: 0, steadyP99Ms: 3 * ms, failed };
     const clients = (["java", "java-2s", "librdkafka"] as const).map((client) => ({ client, ...figures }));
     return { side, row: "kill", beganMs: 0, endedMs: 1, sickId: 1, figures: clients };
   };

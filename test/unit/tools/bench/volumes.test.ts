@@ -62,7 +62,7 @@ test("scaling a volume down keeps its latency", () => {
 });
 
 test("a volume holds the longest slice, be it one of the warm-up or one with a weak volume", () => {
-  const timing = { leadSeconds: 1, settleSeconds: 10, seconds: 3, warmKafkaSeconds: 600, warmMillraceSeconds: 6 };
+  const timing = { leadSeconds: 1, transitionSeconds: 10, seconds: 3, warmKafkaSeconds: 600, warmMillraceSeconds: 6 };
   const mib = (title: string, side: string): number => volumeMib([rowOf(title)], { ...timing, sides: [side] }) - 1_024;
   expect(mib("keyed@0:gp3", "millrace")).toBe(4 * 125);
   expect(mib("keyed@0:gp3", "kafka")).toBe(8 * 125);
