@@ -12,7 +12,7 @@ export function recordsPerSecond({ unit }: Pick<ClientTool, "unit">, value: numb
 
 /** For a side's first run, which only finds its rate. */
 export function firstRecords({ unit }: Pick<ClientTool, "unit">): number {
-  return unit === "ms" ? 5_000 : 1_000_000;
+  return unit === "ms" ? 5_000 : 300_000;
 }
 
 /** `rates` are those of the side's runs so far, in records per second. */

@@ -116,6 +116,9 @@ export function clientTools({ jars, payloads, rdkafka }: Installed): ClientTool[
         // A fetch at the end of a partition would delay the rewind by the default of 500 ms.
         "--command-property",
         "fetch.max.wait.ms=1",
+        // On a slow machine, joining the group can outlast the default of 10 s.
+        "--timeout",
+        "60000",
       ],
     },
     {
