@@ -31,8 +31,6 @@ export interface Comparison {
 const HEADLINE_ROW = "defaults@2";
 const VOLUMES = "simulated cloud volumes";
 export const HEADLINE_CHART = "kafka.svg";
-/** A smaller deficit is within the difference between two runs. */
-const LOSS_BELOW = 0.95;
 
 const CLIENT_LOADS: Readonly<Record<string, string>> = {
   "kafka-producer-perf-test": "a default Java producer",
@@ -75,7 +73,7 @@ export function headlineText(all: readonly Comparison[], headline: Headline, res
   const onVolumes = all.filter(({ place }) => place === VOLUMES);
   const onDisk = all.filter(({ place }) => place !== VOLUMES);
   const lost = (own: readonly Comparison[]): string =>
-    `${own.filter(({ factor }) => factor < LOSS_BELOW).length} of ${own.length}`;
+    `${own.filter(({ factor }) => factor < 1).length} of ${own.length}`;
   return [
     headlineSentence(all[0]!.factor, headline.kafkaVersion, "**"),
     `On the local disk (${diskText(headline)}), Millrace loses ${lost(onDisk)} comparisons.`,

@@ -111,7 +111,7 @@ export const PLAN: readonly PlannedMeasurement[] = [
   plan("registry", 3, "registry", "docs/performance/schema-registry.md"),
   plan("zookeeper", 3, "zookeeper", "docs/performance/zookeeper.md"),
   plan("tiered", 10, "tiered", "docs/performance/tiered-storage.md"),
-  plan("security", 7, "security --vs-kafka --rounds 6", "docs/performance/security.md"),
+  plan("security", 9, "security --vs-kafka --rounds 6", "docs/performance/security.md"),
   plan("scrub", 3, "scrub", FEATURES),
   plan("metrics", 1, "metrics page", FEATURES),
   plan("backup", 1, "backup", FEATURES),
