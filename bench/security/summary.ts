@@ -23,13 +23,16 @@ export function summaryOf(told: readonly Told[]): Table {
   const worst = (start: string, figure: string): string => shortNumber(Math.max(...values(start, figure)));
   const ratios = COMPARISONS.flatMap(([title, wanted]) => {
     const [rate, cpu] = told.filter(({ row }) => row === wanted).map(({ figures }) => Object.values(figures)[0]!);
-    return rate === undefined ? [] : [[title, `${shortNumber(rate)} x, at ${shortNumber(cpu!)} x the CPU time`]];
+    if (rate === undefined) return [];
+    const isCold = values(wanted.replace("millrace / kafka", "kafka, warm-up"), "isWarm").includes(0);
+    const note = isCold ? "; Kafka was not warm" : "";
+    return [[title, `${shortNumber(rate)} x, at ${shortNumber(cpu!)} x the CPU time${note}`]];
   });
   const rows = [
     ...ratios,
     ["Start with TLS and SCRAM", `${worst("start", "moreMs")} ms more`],
-    ["Memory per unauthenticated connection, worst behavior", `${worst("stranger", "kibEach")} KiB`],
-    ["Producer p99 beside 500 such connections a second, worst behavior", `${worst("stranger", "ratio")} x`],
+    ["Memory per unauthenticated connection, worst behavior", `${worst("unauthenticated", "kibEach")} KiB`],
+    ["Producer p99 with 500 such connections a second, worst behavior", `${worst("unauthenticated", "ratio")} x`],
   ];
-  return { head: ["Measure", "Result"], rows };
+  return { header: ["Measure", "Result"], rows };
 }

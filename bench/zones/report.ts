@@ -1,4 +1,5 @@
 /** Medians and paired ratios of a row, and their text. */
+import { jitPercentMax } from "../../engine/tools/bench/jit_warm_up.ts";
 import { median } from "../../engine/tools/bench/statistics.ts";
 import { tableText } from "../../engine/tools/shell/table.ts";
 import { shortNumber } from "../../engine/tools/shell/units.ts";
@@ -8,10 +9,9 @@ import { PROJECTED_CORES } from "./slice.ts";
 import type { Sample } from "./slice.ts";
 import { volumeResultOf, volumesText } from "./volume_report.ts";
 import type { VolumeResult } from "./volume_report.ts";
-import { jitPercentMax } from "./warm_up.ts";
 import type { WarmUp } from "./warm_up.ts";
 
-type Metric = Exclude<keyof Sample, "errors" | "volumes" | "settling">;
+type Metric = Exclude<keyof Sample, "errors" | "volumes" | "transition">;
 
 const LABELS: Readonly<Record<Metric, string>> = {
   recordsPerSecond: "records/s",
@@ -78,7 +78,7 @@ export function resultOf(row: Row, names: readonly string[], taken: readonly (re
       METRICS.map((metric) => [metric, median(valuesOf(samples, metric).filter(Number.isFinite))]),
     ),
     errors: samples.reduce((sum, { errors }) => sum + errors, 0),
-    isWarm: median(valuesOf(samples, "jitPercent")) <= jitPercentMax(row),
+    isWarm: median(valuesOf(samples, "jitPercent")) <= jitPercentMax(row.nodes),
     ratios: Object.fromEntries(
       COMPARED.map((metric) => [metric, ratioWithRange(valuesOf(taken[0]!, metric), valuesOf(samples, metric))]),
     ),
@@ -109,15 +109,16 @@ export function rowText(row: RowResult): string {
   const warnings = sides
     .filter(({ isWarm }) => !isWarm)
     .map(
-      ({ name, samples }) => `${name} is NOT WARM: ${curveText(samples, "jitPercent")} (limit ${jitPercentMax(row)})\n`,
+      ({ name, samples }) =>
+        `${name} is NOT WARM: ${curveText(samples, "jitPercent")} (limit ${jitPercentMax(row.nodes)})\n`,
     );
   const stalls = sides
     .filter(({ samples }) => samples.some(({ recordsPerSecond }) => recordsPerSecond === 0))
     .map(({ name }) => `${name} STALLED: a slice without any ack is missing from its latency and CPU figures\n`);
   const limit = isLimited ? `; limited threads${isCapped ? " and machines" : ""} stand in for more cores` : "";
-  const head = `${title} (${PATH_TEXTS[path]}${isTls ? ", TLS" : ""}${limit})\n`;
+  const header = `${title} (${PATH_TEXTS[path]}${isTls ? ", TLS" : ""}${limit})\n`;
   const volumes = row.volume === null ? "" : volumesText(sides.map(({ name, onVolumes }) => [name, onVolumes!]));
-  return [head, figures, volumes, sides.length > 1 ? ratios : "", ...warnings, ...stalls].join("");
+  return [header, figures, volumes, sides.length > 1 ? ratios : "", ...warnings, ...stalls].join("");
 }
 
 export function ratioText(ratio: Ratio): string {

@@ -2,11 +2,13 @@
 import { cpus } from "node:os";
 import { SystemMachineWatch } from "../../engine/tools/bench/machine_watch.ts";
 import type { MachineUsage } from "../../engine/tools/bench/machine_watch.ts";
+import type { ClientFigures, RunningLoad } from "../../engine/tools/bench/java_load.ts";
+import { threadTimes } from "../../engine/tools/bench/thread_times.ts";
 import type { VolumeCounters } from "../../test/support/programs/cloud_volume.ts";
-import { loopCpuSeconds, processCpuSeconds, threadTimes } from "../load/machine.ts";
-import { COMPILERS, compiledMsBetween, compilerTimes } from "../load/warming.ts";
-import type { CompilerTimes } from "../load/warming.ts";
-import type { ClientFigures, Clients, RunningLoad } from "./clients.ts";
+import { loopCpuSeconds, processCpuSeconds } from "../load/machine.ts";
+import { COMPILERS, compilerTimes, jitPercentBetween } from "../../engine/tools/bench/jit_warm_up.ts";
+import type { CompilerTimes } from "../../engine/tools/bench/jit_warm_up.ts";
+import type { Clients } from "./clients.ts";
 import { pidsOf } from "./processes.ts";
 import type { Row } from "./rows.ts";
 import { isKafka } from "./sides.ts";
@@ -38,7 +40,7 @@ export interface Sample extends ClientFigures {
   /** By node, in a row on simulated volumes. */
   readonly volumes?: readonly VolumeFigures[];
   /** The MB/s of each second between a volume's turning weak and the window. */
-  readonly settling?: readonly number[];
+  readonly transition?: readonly number[];
 }
 
 export interface Timing {
@@ -46,7 +48,7 @@ export interface Timing {
   readonly leadSeconds: number;
   readonly seconds: number;
   /** Unmeasured load after a volume has turned weak. Absent: none turns weak. */
-  readonly settleSeconds?: number;
+  readonly transitionSeconds?: number;
   /** The share of a core to which each broker thread is limited in a limited row. Absent: no limit. */
   readonly threadShare?: number;
   /** How many such shares each machine has in a capped row. */
@@ -77,7 +79,7 @@ export async function takeSlice(
   const load = await clients[row.workload.client](row, servers.join(), await cluster.topicFor(row));
   using limit = limitFor(cluster, row, timing);
   await Bun.sleep(timing.leadSeconds * 1_000);
-  const settling = await weaken(volumes, load, row, timing);
+  const transition = await weaken(volumes, load, row, timing);
   if (row.idleSeconds > 0) await load.pause();
   await Bun.sleep(row.idleSeconds * 1_000);
   const unmeasured = await load.acknowledged();
@@ -108,7 +110,7 @@ export async function takeSlice(
     loopMicrosPerRecord: isKafka(side.name) ? Number.NaN : (cores("loopSeconds") * 1e6) / rate / brokersPerMachine,
     busiestMicrosPerRecord: (busiestCores * 1e6) / rate,
     projectedMegabytesPerSecond: megabytesPerSecond * Math.min(machineBound, threadBound),
-    jitPercent: (100 * compiledMsBetween(before.compilers, after.compilers)) / (seconds * 1_000),
+    jitPercent: jitPercentBetween(before.compilers, after.compilers, seconds * 1_000),
     busyPercent: (100 * cores("busySeconds")) / cpus().length,
     stealPercent: (100 * cores("stealSeconds")) / cpus().length,
     ...(row.volume !== null && {
@@ -119,17 +121,17 @@ export async function takeSlice(
         ),
       ),
     }),
-    ...(settling.length > 0 && { settling }),
+    ...(transition.length > 0 && { transition }),
   };
 }
 
 /** In a weak row, weakens the volume and returns the MB/s of each second that follows. */
-async function weaken(volumes: Volumes, load: RunningLoad, row: Row, { settleSeconds }: Timing): Promise<number[]> {
-  if (row.volume?.kind !== "weak" || settleSeconds === undefined) return [];
+async function weaken(volumes: Volumes, load: RunningLoad, row: Row, { transitionSeconds }: Timing): Promise<number[]> {
+  if (row.volume?.kind !== "weak" || transitionSeconds === undefined) return [];
   await volumes.limitFor(row, { isLastWeak: true });
   const beganMs = performance.now();
   const counts = [await load.acknowledged()];
-  for (let second = 1; second <= settleSeconds; second++) {
+  for (let second = 1; second <= transitionSeconds; second++) {
     await Bun.sleep(Math.max(0, beganMs + second * 1_000 - performance.now()));
     counts.push(await load.acknowledged());
   }
@@ -157,7 +159,7 @@ function usageOf({ machines, pids }: Cluster, volumes: Volumes): Usage {
     volumes: volumes.counters(),
     cpuSeconds: pids.reduce((sum, pid) => sum + processCpuSeconds(pid), 0),
     loopSeconds: machines.flatMap(({ brokers }) => brokers).reduce((sum, pid) => sum + loopCpuSeconds(pid), 0),
-    compilers: new Map(pids.flatMap((pid) => [...compilerTimes(pid)])),
+    compilers: compilerTimes(...pids),
     threads: machines.map((machine) => new Map(pidsOf(machine).flatMap((pid) => [...threadTimes(pid)]))),
   };
 }
