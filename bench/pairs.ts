@@ -48,6 +48,7 @@ export function ratioOf(ours: readonly number[], theirs: readonly number[], seed
   let draws = 0;
   const draw = (): number => rounds[Bun.hash.xxHash32(String(draws++), seed) % rounds.length]!;
   const resampled = Array.from({ length: RESAMPLES }, () => quotient(rounds.map(draw)));
-  const [low, high] = [quantile(resampled, 0.025), quantile(resampled, 0.975)];
+  const low = quantile(resampled, 0.025);
+  const high = quantile(resampled, 0.975);
   return { median: quotient(rounds), low, high, count: rounds.length };
 }

@@ -173,7 +173,8 @@ export function clientTools({ jars, payloads, rdkafka }: Installed): ClientTool[
       ],
     },
   ];
-  const [producer, consumer] = [tools[0]!, tools[1]!];
+  const producer = tools[0]!;
+  const consumer = tools[1]!;
   tools.push(variant(producer, "tls", "TLS", TLS), variant(consumer, "tls", "TLS", TLS));
   tools.push(variant(producer, "zstd", "zstd", ["compression.type=zstd"]));
   return tools.filter(({ family }) => family !== "rdkafka" || rdkafka !== null);

@@ -17,7 +17,8 @@ const url = `kafka://${address}`;
 /** Resolves to the records per second of `concurrency` loops, and this process's microseconds of CPU time for a record. */
 async function rateOf(concurrency: number, records: number, step: () => Promise<unknown>): Promise<number[]> {
   const during = async (ms: number): Promise<number[]> => {
-    const [startMs, before] = [performance.now(), process.cpuUsage()];
+    const startMs = performance.now();
+    const before = process.cpuUsage();
     let count = 0;
     const loop = async (): Promise<void> => {
       for (; performance.now() - startMs < ms; count += records) await step();
@@ -87,10 +88,8 @@ const SCENARIOS: Record<string, () => Promise<number[]>> = {
     const db = await connect(url);
     const topic = await db.topic("latency");
     const leaders = side.split(",");
-    const [same, others] = [
-      [0, leaders.lastIndexOf(leaders[0]!)],
-      [...new Set(leaders)].map((id) => leaders.indexOf(id)),
-    ];
+    const same = [0, leaders.lastIndexOf(leaders[0]!)];
+    const others = [...new Set(leaders)].map((id) => leaders.indexOf(id));
     const atomic = (partitions: number[]) => () =>
       partitions.reduce((write, partition) => write.append(topic, { value: 1 }, { partition }), db.atomic()).commit();
     const key = crypto.randomUUID();

@@ -31,7 +31,8 @@ export async function oneNode(): Promise<SingleServer> {
 }
 
 export async function valkey(fsync: "always" | "everysec" = "always", ...more: string[]): Promise<SingleServer> {
-  const [bin, port] = [await fromCondaForge("valkey", ["valkey-server"]), freePort()];
+  const bin = await fromCondaForge("valkey", ["valkey-server"]);
+  const port = freePort();
   const settings = ["--bind", "127.0.0.1", "--port", String(port), "--appendonly", "yes", "--appendfsync", fsync];
   const program = await startPeer("Valkey", [join(bin, "valkey-server"), ...settings, ...more], {
     cwd: newDir(null, "valkey"),
@@ -42,7 +43,9 @@ export async function valkey(fsync: "always" | "everysec" = "always", ...more: s
 
 /** Clients and replicas reach each node through a delay. `leaders` are those of the topic "latency". */
 export async function threeDistantNodes(): Promise<Server & { readonly leaders: readonly number[] }> {
-  const [ports, controllers, clusterId] = [freePorts(3), freePorts(3), "Y29ubmVjdC1iZW5jaG1hcg"];
+  const ports = freePorts(3);
+  const controllers = freePorts(3);
+  const clusterId = "Y29ubmVjdC1iZW5jaG1hcg";
   await using stack = new AsyncDisposableStack();
   const routes = ports.map((port) => ({ from: port, to: port }));
   const proxy = stack.adopt(await startDelayProxy(routes, ROUND_TRIP_MS, PROXY_HOST), ({ stop }) => stop());

@@ -38,7 +38,8 @@ function check(value: unknown): void {
 export async function millrace(dir: string): Promise<Side> {
   const db = await openDatabase(dir);
   const open = (name: string) => db.topic(name, { values: "text" });
-  const [events, latest] = [await open("events"), await open("latest")];
+  const events = await open("events");
+  const latest = await open("latest");
   const recordsOf = (keys: readonly string[]) => keys.map((key) => ({ key, value: VALUE }));
   return {
     append: (key) => events.append({ key, value: VALUE }),

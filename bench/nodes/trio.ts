@@ -110,7 +110,8 @@ export class Trio extends BenchCluster {
     const { brokersPerMachine = 1 } = kind;
     const ids = IDS.slice(0, kind.nodes);
     const portsByNode = (): number[][] => ids.map(() => consecutivePorts(brokersPerMachine));
-    const [ports, controllerPorts] = [portsByNode(), freePorts(ids.length)];
+    const ports = portsByNode();
+    const controllerPorts = freePorts(ids.length);
     const tlsPorts = "ssl.keystore.location" in kind.properties ? portsByNode() : [];
     const nodes = await Promise.all(
       ids.map(async (id, index) => {

@@ -17,8 +17,10 @@ export interface Probed {
 
 const PAUSE_MS = 10;
 const [port, name] = process.argv.slice(2) as [string, string];
-const [asker, producer] = [await connect(Number(port)), await connect(Number(port))];
-const [shrunk, moved] = [new Set<string | null>(), new Set<string | null>()];
+const asker = await connect(Number(port));
+const producer = await connect(Number(port));
+const shrunk = new Set<string | null>();
+const moved = new Set<string | null>();
 let refused = 0;
 const over = new AbortController();
 void Bun.stdin.text().then(() => over.abort());

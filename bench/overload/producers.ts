@@ -34,7 +34,9 @@ export function produceFrame(name: string, records: Uint8Array): Buffer {
 export async function produce(port: number, frame: Buffer, endMs: number, tally: Tally): Promise<void> {
   const splitter = new FrameSplitter();
   const closed = Promise.withResolvers<void>();
-  let [requests, responses, writtenBytes] = [IN_FLIGHT, 0, 0];
+  let requests = IN_FLIGHT;
+  let responses = 0;
+  let writtenBytes = 0;
   const drain = (socket: Socket): void => {
     for (let isTaken = true; isTaken && writtenBytes < requests * frame.length;) {
       const at = writtenBytes % frame.length;

@@ -57,7 +57,8 @@ async function adding(callers: number): Promise<number[]> {
 async function msToWorkOff(count: number, concurrency: number): Promise<number> {
   await fill(count, () => ({ value: payload() }));
   const all = Promise.withResolvers<void>();
-  let [left, startMs] = [count, 0];
+  let left = count;
+  let startMs = 0;
   const worker = await queue.work(concurrency, () => {
     if (left === count) startMs = performance.now();
     if (--left === 0) all.resolve();
@@ -69,7 +70,8 @@ async function msToWorkOff(count: number, concurrency: number): Promise<number> 
 
 /** The sides differ too much for one size of backlog, so growing ones warm up and find it. */
 async function working(concurrency: number): Promise<number[]> {
-  let [count, ms] = [100, 0];
+  let count = 100;
+  let ms = 0;
   while (ms < warmMs / 3) ms = await msToWorkOff((count *= 3), concurrency);
   count = Math.ceil((count * measuredMs) / ms);
   return [(count / (await msToWorkOff(count, concurrency))) * 1_000];

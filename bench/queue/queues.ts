@@ -45,7 +45,8 @@ interface BullMq {
 }
 
 export async function millraceQueue(address: string, name: string): Promise<ComparedQueue> {
-  const [db, workerDb] = [await connect(`kafka://${address}`), await connect(`kafka://${address}`)];
+  const db = await connect(`kafka://${address}`);
+  const workerDb = await connect(`kafka://${address}`);
   const queue = await db.queue<Payload>(name);
   return {
     add: (value) => queue.add(value),

@@ -75,7 +75,8 @@ async function prepare(row: Row, { backlogs, target: { port } }: Side, clients: 
 
 async function takeSlice(row: Row, side: Side, clients: Clients): Promise<Sample> {
   if ("steady" in row) return timeRead(side, clients, row.steady.ticks * row.steady.burst, null);
-  const [{ dir, port }, topic] = [side.target, row.topic.name];
+  const { dir, port } = side.target;
+  const topic = row.topic.name;
   const backlog = side.backlogs.get(topic)!;
   if (isCold(row)) evictPartition(dir, `${topic}-0`);
   await clients("open", port, { topic, ...row.consumers, ...(isCold(row) ? LIGHT : {}) });
@@ -87,7 +88,9 @@ async function takeSlice(row: Row, side: Side, clients: Clients): Promise<Sample
 /** Without a backlog, the consumers must receive what the producer sends. */
 async function timeRead(side: Side, clients: Clients, records: number, backlog: Tally | null): Promise<Sample> {
   const { pid, port } = side.target;
-  const [cpu, loop, compilers] = [processCpuSeconds(pid), loopCpuSeconds(pid), compilerTimes(pid)];
+  const cpu = processCpuSeconds(pid);
+  const loop = loopCpuSeconds(pid);
+  const compilers = compilerTimes(pid);
   const { received, sent, ...figures } = JSON.parse(await clients("read", port, { records })) as Heard;
   const jitSeconds = compiledMsBetween(compilers, compilerTimes(pid)) / 1_000;
   // Bun's compiler threads also collect garbage, which is part of the work.

@@ -98,7 +98,12 @@ function twoDigits(value: number): string {
   return String(Number(value.toPrecision(2)));
 }
 
-const [WIDTH, LEFT, RIGHT, TOP, ROW, GROUP] = [640, 280, 44, 62, 20, 26];
+const WIDTH = 640;
+const LEFT = 280;
+const RIGHT = 44;
+const TOP = 62;
+const ROW = 20;
+const GROUP = 26;
 
 /** A bar for each load, from Kafka's line to the right for a win and to the left for a loss. */
 export function headlineChart(all: readonly Comparison[], headline: Headline): string {
@@ -114,7 +119,8 @@ export function headlineChart(all: readonly Comparison[], headline: Headline): s
     content.push(text(4, y + 14, `On ${place}`, "start", "value"));
     y += GROUP - 6;
     for (const { factor, load } of own) {
-      const [from, to] = [xOf(Math.min(factor, 1)), xOf(Math.max(factor, 1))];
+      const from = xOf(Math.min(factor, 1));
+      const to = xOf(Math.max(factor, 1));
       const box = `x="${from.toFixed(1)}" y="${y + 3}" width="${Math.max(1, to - from).toFixed(1)}" height="13"`;
       const figure = `${factor.toFixed(2)} x`;
       content.push(

@@ -82,7 +82,8 @@ export function marksOf(name: string): readonly [begin: string, end: string] {
 
 function putBetweenMarks(page: string, name: string, text: string): string {
   const [begin, end] = marksOf(name);
-  const [from, to] = [page.indexOf(begin), page.indexOf(end)];
+  const from = page.indexOf(begin);
+  const to = page.indexOf(end);
   if (from < 0 || to < from) throw new Error(`the manual has no place for the figures: add ${begin} and ${end}`);
   return `${page.slice(0, from)}${begin}\n${text}\n${page.slice(to)}`;
 }

@@ -85,9 +85,11 @@ export async function lostBrokers(run: LargeRun, voters: number): Promise<Figure
     const endProbes = await probeStalls(nodes);
     const marks = nodes.map(({ log }) => log.length);
     const dead = brokers.filter((_, at) => at % 3 === 2);
-    const [diedMs, usedS] = [performance.now(), loopCpuSeconds(active.pid)];
+    const diedMs = performance.now();
+    const usedS = loopCpuSeconds(active.pid);
     for (const broker of dead) broker.die();
-    const [expiredMs, topicCount] = [diedMs + 1_000 * SESSION_S, run.partitions / TOPIC_PARTITIONS];
+    const expiredMs = diedMs + 1_000 * SESSION_S;
+    const topicCount = run.partitions / TOPIC_PARTITIONS;
     const deadIds = new Set(dead.map(({ id }) => id));
     await Promise.all(nodes.map(({ port }) => untilLed(port, topicCount, deadIds)));
     const newLeadersS = secondsSince(expiredMs);

@@ -27,7 +27,8 @@ async function produce(client: Client, name: string, indexes: readonly number[])
 
 /** Tries one node after the other, so that no client's metadata cache counts. Resolves to the longest wait. */
 async function keepWriting(trio: Trio, topic: string, index: number, isDone: () => boolean): Promise<number> {
-  let [longestMs, node] = [0, trio.nodes[0]!];
+  let longestMs = 0;
+  let node = trio.nodes[0]!;
   let client: Client | null = null;
   for (let sinceMs = performance.now(); !isDone();) {
     client ??= await connect(node.port).catch(() => null);
@@ -81,10 +82,12 @@ export async function rollingRestart(run: LargeRun): Promise<Figures> {
     const steps: Figures[] = [];
     for (const node of trio.nodes) {
       const others = trio.nodes.filter((other) => other !== node);
-      const [endProbes, marks] = [await probeStalls(others), others.map(({ log }) => log.length)];
+      const endProbes = await probeStalls(others);
+      const marks = others.map(({ log }) => log.length);
       const stoppedMs = performance.now();
       await node.stop();
-      const [stopS, startedMs] = [secondsSince(stoppedMs), performance.now()];
+      const stopS = secondsSince(stoppedMs);
+      const startedMs = performance.now();
       await node.start();
       const startS = secondsSince(startedMs);
       await untilInSync(trio.after(node).port, names);

@@ -39,13 +39,15 @@ if (import.meta.main) {
   const [port, pid] = process.argv.slice(2).map(Number);
   const loopMs = (): number => parseInt(readFileSync(`/proc/${pid}/task/${pid}/schedstat`, "latin1")) / 1e6;
   const client = await connect(port!);
-  for (let [worstCpuMs, worstMs] = [0, 0]; ; await Bun.sleep(PAUSE_MS)) {
-    const [beganMs, usedMs] = [performance.now(), loopMs()];
+  for (let worstCpuMs = 0, worstMs = 0; ; await Bun.sleep(PAUSE_MS)) {
+    const beganMs = performance.now();
+    const usedMs = loopMs();
     await client.call(
       { request: apiVersionsRequest, response: apiVersionsResponse },
       { clientSoftwareName: "probe", clientSoftwareVersion: "1" },
     );
-    const [cpuMs, ms] = [loopMs() - usedMs, performance.now() - beganMs];
+    const cpuMs = loopMs() - usedMs;
+    const ms = performance.now() - beganMs;
     if (cpuMs > worstCpuMs || ms > worstMs) console.log(`stall ${Math.round(cpuMs)} ${Math.round(ms)}`);
     [worstCpuMs, worstMs] = [Math.max(worstCpuMs, cpuMs), Math.max(worstMs, ms)];
   }

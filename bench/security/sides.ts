@@ -57,7 +57,8 @@ export async function startSecured(
   properties: Properties = {},
 ): Promise<SecuredTarget> {
   const [port, securedPort, controller] = freePorts(3);
-  const [plain, secured] = [`PLAINTEXT://127.0.0.1:${port}`, `${protocol}://127.0.0.1:${securedPort}`];
+  const plain = `PLAINTEXT://127.0.0.1:${port}`;
+  const secured = `${protocol}://127.0.0.1:${securedPort}`;
   const all = { ...KEYS, listeners: `${plain},${secured}`, "log.segment.delete.delay.ms": "0", ...properties };
   const target =
     kind === "millrace"

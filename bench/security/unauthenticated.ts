@@ -38,7 +38,8 @@ async function memoryOfEach({ pid, securedPort }: SecuredTarget, connect: RawCli
     return Number(/^RssAnon:\s*(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))![1]);
   };
   // The first connections make the broker load and compile its code.
-  const [before, after] = [await kibWith(HELD / 5), await kibWith(HELD)];
+  const before = await kibWith(HELD / 5);
+  const after = await kibWith(HELD);
   for (const socket of sockets) socket.destroy();
   return (after - before) / HELD;
 }

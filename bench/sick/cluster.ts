@@ -14,7 +14,8 @@ import { hostOf } from "./machine.ts";
 import type { Machine } from "./machine.ts";
 
 export const NODE_IDS = [1, 2, 3];
-const [PORT, CONTROLLER_PORT] = [9092, 9093];
+const PORT = 9092;
+const CONTROLLER_PORT = 9093;
 export const SERVERS = NODE_IDS.map((id) => `${hostOf(id)}:${PORT}`).join();
 /** Each node leads two partitions, with its followers in either order. */
 const REPLICAS = [
@@ -29,7 +30,8 @@ const REPLICAS = [
 const HEAL_MS_MAX = 660_000;
 const POLL_MS = 250;
 /** Polls are closer together while a quick move of the leaders is expected. */
-const [MOVE_WATCH_MS, MOVE_POLL_MS] = [3_000, 50];
+const MOVE_WATCH_MS = 3_000;
+const MOVE_POLL_MS = 50;
 
 type Partitions = ValueOfFields<typeof metadataResponse.fields>["topics"][number]["partitions"];
 
@@ -39,7 +41,8 @@ export function preferredLeaderOf(partition: number): number {
 
 export async function startNodes(kind: Kind, dir: string, machines: readonly Machine[]): Promise<void> {
   for (const machine of machines) {
-    const [file, host] = [join(dir, `${kind.name}${machine.id}.properties`), hostOf(machine.id)];
+    const file = join(dir, `${kind.name}${machine.id}.properties`);
+    const host = hostOf(machine.id);
     const properties = {
       "process.roles": "broker,controller",
       "node.id": String(machine.id),

@@ -34,7 +34,8 @@ export class Machine {
   #command: readonly string[] = [];
 
   static async create(dir: string, id: number): Promise<Machine> {
-    const [disk, image] = [join(dir, `disk${id}`), join(dir, `disk${id}.img`)];
+    const disk = join(dir, `disk${id}`);
+    const image = join(dir, `disk${id}.img`);
     mkdirSync(disk);
     await mustRun(["truncate", "-s", DISK_SIZE, image]);
     await mustRun(["mkfs.ext4", "-q", "-E", "lazy_itable_init=0,lazy_journal_init=0", image]);

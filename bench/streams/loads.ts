@@ -97,7 +97,7 @@ export async function fillStream(server: StreamServer, key: string, count: numbe
 export async function catchUp(server: StreamServer, key: string, wantedBytes: number): Promise<number> {
   const startMs = performance.now();
   let bytes = 0;
-  for (let [offset, isDone] = ["-1", false]; !isDone;) {
+  for (let offset = "-1", isDone = false; !isDone;) {
     const { body, headers } = await send(`${urlOf(server, key)}?offset=${offset}`);
     for await (const chunk of body!) bytes += (chunk as Uint8Array).length;
     [offset, isDone] = [headers.get("stream-next-offset")!, headers.has("stream-up-to-date")];

@@ -31,7 +31,8 @@ export async function prepareServers(): Promise<string> {
 }
 
 export async function startServer(side: Side, dir: string): Promise<StreamServer> {
-  const [executable, port] = [await prepareServers(), freePort()];
+  const executable = await prepareServers();
+  const port = freePort();
   if (side === "millrace") {
     const settings = { flush: "commit", dirRoot: null, properties: {}, environment: {}, bunArguments: [] } as const;
     const { pid, stop } = await startMillrace({ ...settings, dir, entry: entry!, flags: ["--http-port", `${port}`] });

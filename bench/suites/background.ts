@@ -71,7 +71,8 @@ async function rateOf(job: Job, site: Site): Promise<number> {
     const bytes = await job.progress(site);
     if (bytes > advances.at(-1)!.bytes) advances.push({ bytes, atMs: performance.now() });
   }
-  const [first, last] = [advances[1], advances.at(-1)!];
+  const first = advances[1];
+  const last = advances.at(-1)!;
   return first === undefined ? 0 : (last.bytes - first.bytes) / MIB / ((last.atMs - first.atMs) / 1_000);
 }
 

@@ -30,7 +30,8 @@ for (const [name, command] of Object.entries(STEPS)) {
   const startMs = performance.now();
   const { resourceUsage, stderr, success } = Bun.spawnSync(command, { cwd: root.path });
   if (!success) throw new Error(stderr.toString());
-  const [seconds, cpu] = [(performance.now() - startMs) / 1e3, Number(resourceUsage.cpuTime.total) / 1e6];
+  const seconds = (performance.now() - startMs) / 1e3;
+  const cpu = Number(resourceUsage.cpuTime.total) / 1e6;
   console.log(`${name.padEnd(13)} ${seconds.toFixed(2)} s, ${cpu.toFixed(2)} s of processor`);
   rows.push([name, seconds.toFixed(2), cpu.toFixed(2)]);
 }

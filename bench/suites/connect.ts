@@ -85,7 +85,8 @@ for (const name of ["node_modules/kafkajs", "node_modules/@platformatic"]) {
 const entrypoints = [join(import.meta.dir, "../connect/child.ts")];
 await Bun.build({ entrypoints, outdir: cwd, naming: "[name].mjs", target: "node", packages: "external" });
 
-const [report, rows] = [[] as object[], [] as string[][]];
+const report = [] as object[];
+const rows = [] as string[][];
 for (const runtime of [BUN, DENO]) {
   for (const [scenario, { sides = ["millrace"], titles }] of Object.entries(SCENARIOS)) {
     if (!new RegExp(values.only ?? "", "i").test(`${scenario} ${runtime.name}`)) continue;

@@ -47,7 +47,8 @@ async function idleMemory(host: ContainerHost): Promise<{ idleResidentMiB: numbe
 }
 
 async function measure(host: ContainerHost, rounds: number): Promise<Record<string, number>> {
-  const [broker, empty]: [number[], number[]] = [[], []];
+  const broker: number[] = [];
+  const empty: number[] = [];
   const emptyCommand = ["sh", "-c", "echo millrace ready; exec sleep 600"];
   for (let round = 1; round <= rounds; round++) {
     console.error(`round ${round} of ${rounds}`);

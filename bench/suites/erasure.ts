@@ -36,7 +36,8 @@ const { values } = parseArgs({
     json: { type: "boolean" },
   },
 });
-const [gib, rounds] = [Number(values.gib), roundsOf(values.rounds)];
+const gib = Number(values.gib);
+const rounds = roundsOf(values.rounds);
 if (!(gib > 0)) throw new Error(`--gib ${values.gib}: give a number above 0`);
 
 const dir = mkdtempSync(join(tmpdir(), "millrace-bench-"));
@@ -77,15 +78,19 @@ async function measure(key: string): Promise<number[]> {
   if ((await Array.fromAsync(topic.read({ key }))).length !== EVENTS) throw new Error(`${key} is incomplete`);
   const appendMs = await timed(() => topic.append({ key: "other", value: VALUE }));
   const eraseMs = await timed(() => erase(key));
-  const [before, writtenBefore, startMs] = [segments(), writtenBytes(), performance.now()];
-  let [tickMs, stallMs] = [startMs, 0];
+  const before = segments();
+  const writtenBefore = writtenBytes();
+  const startMs = performance.now();
+  let tickMs = startMs;
+  let stallMs = 0;
   const timer = setInterval(() => {
     stallMs = Math.max(stallMs, performance.now() - tickMs);
     tickMs = performance.now();
   }, 1);
   const { left, rewrittenBytes } = await topic.purge().finally(() => clearInterval(timer));
   if (left.length > 0) throw new Error(left[0]!.reason);
-  const [seconds, count] = [(performance.now() - startMs) / 1_000, new Set(before.keys()).difference(segments()).size];
+  const seconds = (performance.now() - startMs) / 1_000;
+  const count = new Set(before.keys()).difference(segments()).size;
   return [appendMs, eraseMs, seconds, count, rewrittenBytes / MIB, (writtenBytes() - writtenBefore) / MIB, stallMs];
 }
 

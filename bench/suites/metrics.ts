@@ -88,7 +88,9 @@ async function largeScrape(): Promise<void> {
   console.log(
     `${(first.bytes / 1e6).toFixed(1)} MB; the first scrape, which opens the logs: ${first.tookMs.toFixed(0)} ms`,
   );
-  const [times, made, turns]: [number[], number[], number[]] = [[], [], []];
+  const times: number[] = [];
+  const made: number[] = [];
+  const turns: number[] = [];
   const cpuBefore = processCpuSeconds(broker.pid);
   for (let index = 0; index < SCRAPES; index++) {
     await Bun.sleep(200);
@@ -117,7 +119,8 @@ async function slice({ pid, port }: Target, settings: Record<string, string | nu
 }
 
 async function cost(): Promise<void> {
-  const [plain, measured] = [await startMillrace(PLAIN), await startMillrace(MEASURED)];
+  const plain = await startMillrace(PLAIN);
+  const measured = await startMillrace(MEASURED);
   for (const broker of [plain, measured]) {
     await createTopic(broker.port, { name: "t", partitions: 1, configs: {} });
     await slice(broker, { mode: "produce", count: STORED_BATCHES });

@@ -39,7 +39,9 @@ const { values } = parseArgs({
     json: { type: "boolean" },
   },
 });
-const [rounds, measuredMs, delayedCount] = [roundsOf(values.rounds), 1_000 * +values.seconds, +values.delayed];
+const rounds = roundsOf(values.rounds);
+const measuredMs = 1_000 * +values.seconds;
+const delayedCount = +values.delayed;
 if (!(measuredMs > 0)) throw new Error(`--seconds ${values.seconds}: give a number above 0`);
 if (!Number.isInteger(delayedCount)) throw new Error(`--delayed ${values.delayed}: give a whole number`);
 if (!REDIS_CLIENTS.includes(values.client)) throw new Error(`--client: give ${REDIS_CLIENTS.join(" or ")}`);
@@ -95,7 +97,8 @@ installPeers(BULLMQ_VERSIONS);
 const servers = new Map<Side, SingleServer>();
 await using stack = new AsyncDisposableStack();
 
-const [report, rows] = [[] as object[], [] as string[][]];
+const report = [] as object[];
+const rows = [] as string[][];
 for (const [scenario, titles] of Object.entries(SCENARIOS) as [Scenario, readonly string[]][]) {
   if (!new RegExp(values.only ?? "", "i").test(scenario)) continue;
   console.error(scenario);

@@ -89,7 +89,8 @@ async function measureOn(volume: CloudVolume | null, own: readonly Row[]): Promi
   }
 }
 
-const [cached, cold] = [chosen.filter((row) => !isCold(row)), chosen.filter(isCold)];
+const cached = chosen.filter((row) => !isCold(row));
+const cold = chosen.filter(isCold);
 if (cached.length > 0) await measureOn(null, cached);
 if (cold.length > 0) {
   const volume = await CloudVolume.make("ext4", VOLUME_MIB);

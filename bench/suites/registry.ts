@@ -48,7 +48,8 @@ async function seededDirectory(count: number): Promise<string> {
   const dir = mkdtempSync(join(root, "data-"));
   await using log = await openLog({ dir, topic: "_schemas", config: { "cleanup.policy": "compact" } });
   const appends = Array.from({ length: count }, (_, at) => {
-    const [subject, version] = [`topic${Math.floor(at / 5)}-value`, (at % 5) + 1];
+    const subject = `topic${Math.floor(at / 5)}-value`;
+    const version = (at % 5) + 1;
     const key = JSON.stringify({ keytype: "SCHEMA", subject, version, magic: 1 });
     const schema = avroRecord(`Stored${at}`, ...FIELDS);
     return { key, value: JSON.stringify({ subject, version, id: at + 1, schema, deleted: false }) };
@@ -59,7 +60,8 @@ async function seededDirectory(count: number): Promise<string> {
 }
 
 async function start(side: Side, dir: string, lastId: number): Promise<Running> {
-  const [port, registryPort] = [freePort(), freePort()];
+  const port = freePort();
+  const registryPort = freePort();
   const flags = side === "millrace" ? ["--registry-port", String(registryPort)] : [];
   let begun = performance.now();
   const broker = Program.start([process.execPath, entry, "serve", "--dir", dir, "--port", String(port), ...flags]);

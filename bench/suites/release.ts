@@ -34,7 +34,8 @@ function refuse(reason: string): never {
 }
 
 function readFlags() {
-  const [text, flag] = [{ type: "string" }, { type: "boolean" }] as const;
+  const text = { type: "string" } as const;
+  const flag = { type: "boolean" } as const;
   const own = { list: flag, only: text, missing: flag, render: flag, to: text, help: flag };
   const passedOn = { minutes: text, "steal-max": text, "foreign-max": text, quick: flag };
   try {

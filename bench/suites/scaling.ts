@@ -307,7 +307,8 @@ const rows: object[] = [];
 const cells: string[][] = [];
 for (const { goal, measure, name, size, what } of SCENARIOS) {
   if (positionals.length > 0 && !positionals.includes(name)) continue;
-  const [small, large] = [await measure(size), await measure(10 * size)];
+  const small = await measure(size);
+  const large = await measure(10 * size);
   rows.push({ name, what, sizes: [size, 10 * size], cpuMs: [small, large], ratio: large / small, goal });
   cells.push([
     `${what}: ${shortNumber(size)}`,

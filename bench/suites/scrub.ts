@@ -76,7 +76,8 @@ async function scrubbedBytes(): Promise<number> {
 
 async function slice(mibPerSecond: number): Promise<Slice> {
   await setScrub(mibPerSecond);
-  const [before, startMs] = [await scrubbedBytes(), performance.now()];
+  const before = await scrubbedBytes();
+  const startMs = performance.now();
   const measured = await measureWith(
     generatorCommand({
       pid,

@@ -65,7 +65,8 @@ if (!(Number(flags.seconds ?? Infinity) > REACTION_SECONDS)) refuse(`--seconds $
 if (process.getuid?.() !== 0 || !existsSync(`${CGROUPS}/blkio/tasks`)) refuse("this needs root and cgroup v1");
 if (flags.logs !== undefined) mkdirSync(flags.logs, { recursive: true });
 
-const [kafkaLibs, rdkafka] = [await kafkaLibrary(), await buildOnLibrdkafka(join(import.meta.dir, "../sick/steady.c"))];
+const kafkaLibs = await kafkaLibrary();
+const rdkafka = await buildOnLibrdkafka(join(import.meta.dir, "../sick/steady.c"));
 if (!enterNetworkNamespace()) refuse("this needs a network namespace");
 const dir = newDir(null, "sick");
 const properties = Object.fromEntries(flags.set.map((pair) => pair.split(/=(.*)/, 2) as [string, string]));
@@ -85,7 +86,8 @@ async function measure(side: string, row: string): Promise<void> {
   const peerId = NODE_IDS.find((id) => id !== sickId && id !== controllerId)!;
   const witnessId = NODE_IDS.find((id) => id !== sickId && id !== peerId)!;
   await Bun.sleep(LEAD_MS);
-  const [beganMs, before] = [Date.now(), watch.machineUsage()!];
+  const beganMs = Date.now();
+  const before = watch.machineUsage()!;
   const heal = await fault.begin(machines[sickId - 1]!, peerId);
   const changes = await watchChanges(witnessId, sickId, Number(flags.seconds ?? fault.seconds));
   const window = { beganMs, endedMs: Date.now(), sickId };

@@ -25,7 +25,9 @@ interface Scenario {
 }
 
 const SIDES: readonly Side[] = ["millrace", "rust"];
-const [STREAMS, FOLLOWERS, EVENTS] = [1_000, 1_000, 100];
+const STREAMS = 1_000;
+const FOLLOWERS = 1_000;
+const EVENTS = 100;
 const LONG_STREAMS = [
   { count: 200_000, bytes: 256 },
   { count: 4_000, bytes: 65_536 },
@@ -44,7 +46,9 @@ const { values } = parseArgs({
     json: { type: "boolean" },
   },
 });
-const [rounds, seconds, manyCount] = [roundsOf(values.rounds), Number(values.seconds), Number(values.streams)];
+const rounds = roundsOf(values.rounds);
+const seconds = Number(values.seconds);
+const manyCount = Number(values.streams);
 for (const [name, count] of Object.entries({ seconds, streams: manyCount })) {
   if (!Number.isInteger(count) || count < 1) throw new Error(`--${name}: give a whole number above 0`);
 }
@@ -134,7 +138,8 @@ const SCENARIOS: Record<string, Scenario> = {
 };
 
 await prepareServers();
-const [report, rows] = [[] as object[], [] as string[][]];
+const report = [] as object[];
+const rows = [] as string[][];
 for (const [scenario, { run, titles }] of Object.entries(SCENARIOS)) {
   if (!new RegExp(values.only ?? "", "i").test(scenario)) continue;
   console.error(scenario);

@@ -139,7 +139,8 @@ const sides: Side[] = [];
 try {
   sides.push(await start(here, { MILLRACE_IO: "threads" }, { "num.network.threads": "3", "num.io.threads": "3" }));
   sides.push(await (values.vs === undefined ? start(here, { MILLRACE_IO: "inline" }) : start(values.vs, {})));
-  const [rows, slices]: [string[][], Figures[][][]] = [[], []];
+  const rows: string[][] = [];
+  const slices: Figures[][][] = [];
   for (const [index, row] of ROWS.entries()) {
     console.error(`[${index + 1} of ${ROWS.length}] ${row.title}`);
     slices.push(await measure(row, `threads-${index}`, sides, rounds));

@@ -35,7 +35,8 @@ async function connect(ensemble: Ensemble): Promise<ZooClient> {
 }
 
 async function load(inFlight: number, goesOn: (count: number) => boolean, call: (count: number) => Promise<Reply>) {
-  const [begun, latencies] = [performance.now(), [] as number[]];
+  const begun = performance.now();
+  const latencies = [] as number[];
   let count = 0;
   await Promise.all(
     Array.from({ length: inFlight }, async () => {
@@ -54,7 +55,8 @@ async function load(inFlight: number, goesOn: (count: number) => boolean, call: 
 }
 
 async function throughput(ensemble: Ensemble, ms: number): Promise<Figures> {
-  const [client, figures] = [await connect(ensemble), {} as Figures];
+  const client = await connect(ensemble);
+  const figures = {} as Figures;
   await client.create("/value", VALUE);
   for (const [what, inFlight] of [
     ["Writes", 1],
@@ -74,7 +76,9 @@ async function throughput(ensemble: Ensemble, ms: number): Promise<Figures> {
 }
 
 async function fanOut(ensemble: Ensemble): Promise<Figures> {
-  const [writer, watchers, times] = [await connect(ensemble), [] as ZooClient[], [] as number[]];
+  const writer = await connect(ensemble);
+  const watchers = [] as ZooClient[];
+  const times = [] as number[];
   while (watchers.length < WATCHERS) {
     watchers.push(
       ...(await Promise.all(Array.from({ length: 25 }, (_, at) => ZooClient.connect(ensemble.ports[at % 3]!)))),

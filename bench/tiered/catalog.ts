@@ -42,7 +42,8 @@ async function prepare(s3: Seaweed, dir: string, count: number): Promise<void> {
   await offsetOf(port, "other", SPECIAL.latestTiered); // creates the metadata topic
   await createTopic(port, { name: TOPIC, partitions: 1, configs: { "retention.ms": "-1" } });
   const { topicId } = (await ask(port, metadataRequest, metadataResponse, { topics: [{ name: TOPIC }] })).topics[0]!;
-  const [partition, random] = [{ topic: TOPIC, topicId, index: 0 }, new SystemRandom()];
+  const partition = { topic: TOPIC, topicId, index: 0 };
+  const random = new SystemRandom();
   const publish = (event: SegmentEvent) =>
     produce(REMOTE_METADATA_TOPIC, metadataPartitionOf(partition, 50), [encodeEvent({ partition, event }, 1, 0)]);
   for (let from = 0; from < count; from += AT_ONCE) {
@@ -91,7 +92,8 @@ async function startOn(s3: Seaweed, dir: string, count: number): Promise<Start> 
 }
 
 export async function* catalog(s3: Seaweed, count: number): Figures {
-  const [few, many] = [`${s3.root}/few`, `${s3.root}/many`];
+  const few = `${s3.root}/few`;
+  const many = `${s3.root}/many`;
   await prepare(s3, few, AT_ONCE);
   await prepare(s3, many, AT_ONCE + SEGMENTS);
   const rounds: (readonly [Start, Start])[] = [];

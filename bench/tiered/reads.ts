@@ -62,7 +62,8 @@ export async function* cold(s3: Seaweed, count: number): Figures {
   const end = await offloadHistory(broker);
   const rounds: { one: number; four: number; consumer: number }[] = [];
   while (rounds.length <= count) {
-    const [one, four] = [await mibPerSecond(plainGets(s3, 1)), await mibPerSecond(plainGets(s3, 4))];
+    const one = await mibPerSecond(plainGets(s3, 1));
+    const four = await mibPerSecond(plainGets(s3, 4));
     rounds.push({ one, four, consumer: await mibPerSecond(consume(broker.port, "history", 0, end)) });
     tell(`cold, MiB/s: ${JSON.stringify(rounds.at(-1))}`);
   }
@@ -103,7 +104,9 @@ async function p99MsDuring(broker: Target, sizes: AsyncIterable<number>): Promis
 
 /** Generates the same traffic without the broker, to isolate the effect of the S3 server and the shared disk. */
 async function* plainTraffic(s3: Seaweed, limitMib: number): AsyncGenerator<number> {
-  const [requests, body, startMs] = [s3.requests(), new Uint8Array(RANGE_BYTES), performance.now()];
+  const requests = s3.requests();
+  const body = new Uint8Array(RANGE_BYTES);
+  const startMs = performance.now();
   let bytes = 0;
   for await (const size of plainGets(s3, 1)) {
     await requests.send({ method: "PUT", key: "plain", body });
@@ -133,7 +136,8 @@ export async function* latency(s3: Seaweed, count: number): Figures {
       await createTopic(port, { name: "backlog", partitions: 1, configs: { "segment.bytes": String(64 * MIB) } });
       await fill(port, "backlog", limitMib === Infinity ? 640 : 140);
       Bun.spawnSync(["sync"]);
-      const [alone, plain] = [await p99Ms(broker), await p99MsDuring(broker, plainTraffic(s3, limitMib))];
+      const alone = await p99Ms(broker);
+      const plain = await p99MsDuring(broker, plainTraffic(s3, limitMib));
       await configure(port, "backlog", "remote.storage.enable=true");
       await Bun.sleep(SLICE_MS / 4); // until the next look for work
       const from = Math.floor((end * (rounds.length % 4)) / (limitMib === Infinity ? 16 : 4));

@@ -121,7 +121,8 @@ function parseRow(title: string, isAllTls: boolean): Row {
 
 function parseVolume(title: string, suffixes: readonly string[]): VolumeChoice | null {
   const kinds = KINDS.filter((kind) => suffixes.includes(kind));
-  const [isXfs, divisor] = [suffixes.includes("xfs"), numberAfter("1/", suffixes)];
+  const isXfs = suffixes.includes("xfs");
+  const divisor = numberAfter("1/", suffixes);
   if (kinds.length === 1) return { kind: kinds[0]!, fileSystem: isXfs ? "xfs" : "ext4", divisor: divisor ?? 1 };
   if (kinds.length === 0 && !isXfs && divisor === null) return null;
   throw new UsageError(`${title}: name one volume of :${KINDS.join(", :")}`);

@@ -188,7 +188,8 @@ export class Cluster {
 
   /** Returns the row's topic once all ISRs are full and the preferred replicas lead. */
   async topicFor(row: Row): Promise<string> {
-    const [key, { partitions }] = [topicKey(row), row.workload];
+    const key = topicKey(row);
+    const { partitions } = row.workload;
     // A broker that its supervisor has restarted would run without a limit, and uncounted.
     const dead = this.machines.findIndex((machine) => pidsOf(machine).some((pid) => !existsSync(`/proc/${pid}`)));
     if (dead >= 0) {

@@ -47,7 +47,8 @@ export class Volumes {
   static async make(rows: readonly Row[], plan: Plan): Promise<Volumes> {
     const [row] = rows;
     if (row === undefined || row.volume === null) return new Volumes([]);
-    const [{ fileSystem }, mib] = [row.volume, volumeMib(rows, plan)];
+    const { fileSystem } = row.volume;
+    const mib = volumeMib(rows, plan);
     return new Volumes(await Promise.all(Array.from({ length: row.nodes }, () => CloudVolume.make(fileSystem, mib))));
   }
 

@@ -16,7 +16,7 @@ export const COMPANION_HEADER = "millrace.companion";
 export const STATE = "stream";
 /** Its latest record is an Expiry. */
 export const EXPIRY = "expiry";
-/** Counts as a write for `after`. It can only postpone an erasure, so unlike an Expiry it needs no permission to delete. */
+/** Counts as a write for `after`. It only postpones an erasure, so unlike an Expiry it needs no Delete ACL. */
 export const RENEWAL = "renewal";
 
 /** A renewal lasts this share longer, so that the next reads over HTTP need no write. */

@@ -91,7 +91,8 @@ async function planNodes(host: ProcessHost, shape: ClusterShape, brokers: number
   const ports = new PortRuns(host);
   const nodes: Node[] = [];
   for (let id = 1; id <= shape.nodes; id++) {
-    const [port, controllerPort] = [await ports.take(brokers), await ports.take(1)];
+    const port = await ports.take(brokers);
+    const controllerPort = await ports.take(1);
     const advertisedPort = shape.rttMs > 0 ? await ports.take(brokers) : port;
     const paths = { file: `${dir}/${id}.properties`, dataDir: `${dir}/${id}` };
     nodes.push({ id, brokers, port, controllerPort, advertisedPort, ...paths });

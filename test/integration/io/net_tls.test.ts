@@ -268,7 +268,7 @@ describe.each(WAYS)("%s", (title, mode, build) => {
     copyFileSync(certificatePath("stranger"), trust);
     while (changes.length < 1) await visit(port, shown("stranger")).catch(() => {});
     expect(changes).toEqual([expect.stringContaining("cannot be read (ELOOP)")]);
-    expect(await visit(port, shown("stranger"))).toMatchObject({ server: "server", answer: "CN=stranger" });
+    expect(await visit(port, shown("stranger"))).toMatchObject({ server: "server", response: "CN=stranger" });
     await expect(visit(port, shown("client"))).rejects.toThrow();
     rmSync(keys);
     copyFileSync(certificatePath("renewed"), join(`${keys}.away`, "own.pem"));
@@ -315,7 +315,7 @@ describe.each(WAYS)("%s", (title, mode, build) => {
         });
         await quiet();
         const again = await visit(port, { ...options, session });
-        expect(again).toMatchObject({ answer: response, isReused: true });
+        expect(again).toMatchObject({ response, isReused: true });
         await quiet();
       }
     },

@@ -53,7 +53,7 @@ export async function removeDead(topics: QueueTopics, id: string | null, retries
       if (!(error instanceof ConflictError)) throw error;
     }
   }
-  // Tombstones are too small to start a compaction. The jobs are gone even if it fails, as without the permission to Alter.
+  // Tombstones are too small to start a compaction. The jobs are gone even if it fails, as without an Alter ACL.
   if (id === null && count > 0 && !retries) await topics.compactState().catch(ignore);
   return count;
 }

@@ -117,8 +117,9 @@ test("a purge that the disk fails says so, keeps the key erased, and succeeds la
   const topic = await db.topic("t", { config: SMALL });
   await fill(topic, 14_000, [5]);
   await topic.erase(KEY);
-  const { disk } = partitionOf(topic).log;
-  const full = spyOn(disk, "freeBytesSoon").mockReturnValue(100_000_000_000).mockReturnValueOnce(0);
+  const { log } = partitionOf(topic);
+  // The periodic check of the data directory asks too, and must not refuse appends.
+  const full = spyOn(log.disk, "freeBytesSoon").mockImplementation((at) => (at === log.dir ? 0 : 100_000_000_000));
   const { left } = await topic.purge().finally(() => full.mockRestore());
   expect(left).toEqual([{ partition: 0, nodeId: 1, reason: expect.stringContaining("ENOSPC") }]);
   await expectOthers(topic, 14_000, [5]);
