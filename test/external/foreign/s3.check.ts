@@ -83,7 +83,7 @@ describe.skipIf(WHY_NOT !== null)("SeaweedFS", () => {
     expect(await problemsIn(broker.dataDir)).toBe("");
   });
 
-  test.each(["651d1347", "ca4ec91c", "95c8e38c", "6b3b8b87", "cb869cc3"])(
+  test.each(["651d1347", "ca4ec91c", "95c8e38c", "6b3b8b87", "cb869cc3", "c0b074c6"])(
     "restores a backup that %s wrote to a bucket",
     async (release) => {
       await mustRun([

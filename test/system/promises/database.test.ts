@@ -4,7 +4,7 @@ import { ConflictError, openDatabase } from "../../../engine/embed/index.ts";
 import { problemsIn } from "../../support/programs/millrace.ts";
 import { readDatabase } from "./database_contents.ts";
 import type { DatabaseInventory } from "./database_contents.ts";
-import { indexFiles, indexFormats } from "./key_indexes.ts";
+import { hasFormat3, indexFiles, indexFormats } from "./key_indexes.ts";
 import { RELEASES, unpacked } from "./unpacked.ts";
 
 describe.each(RELEASES.slice(3))("a database of %s", (release) => {
@@ -18,7 +18,11 @@ describe.each(RELEASES.slice(3))("a database of %s", (release) => {
     await database.close();
     const current = indexFiles(golden.dir);
     const keptRuns = current.filter((path) => path.includes("keys-") && saved.includes(path));
-    expect([current.length, keptRuns.length, indexFormats(golden.dir)]).toEqual([4, 0, [3, 3]]);
+    expect([current.length, keptRuns.length, indexFormats(golden.dir)]).toEqual([
+      4,
+      hasFormat3(release) ? 2 : 0,
+      [3, 3],
+    ]);
     await using again = await openDatabase(golden.dir);
     expect([await readDatabase(again), indexFiles(golden.dir)]).toEqual([golden.found, current]);
   });

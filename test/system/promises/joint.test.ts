@@ -6,7 +6,7 @@ import { openDatabase } from "../../../engine/embed/index.ts";
 import { problemsIn } from "../../support/programs/millrace.ts";
 import { readLedger, transfer, TRANSFERS } from "./joint_contents.ts";
 import type { JointInventory, Ledger } from "./joint_contents.ts";
-import { indexFiles, indexFormats } from "./key_indexes.ts";
+import { hasFormat3, indexFiles, indexFormats } from "./key_indexes.ts";
 import { RELEASES, unpacked } from "./unpacked.ts";
 
 const JOURNAL = "millrace.journal/0";
@@ -62,7 +62,7 @@ describe.each(RELEASES.slice(4))("a killed database of %s", (release) => {
 
   test("gets key indexes of format 3 once, with the commits that its own lack", async () => {
     const dir = copy();
-    expect(indexFormats(dir)).toEqual([2, 2]);
+    expect(indexFormats(dir)).toEqual(hasFormat3(release) ? [3, 3] : [2, 2]);
     expect(await ledgerIn(dir)).toEqual(golden.found.afterLast);
     const current = indexFiles(dir);
     expect([current.length, indexFormats(dir)]).toEqual([indexFiles(golden.dir).length, [3, 3]]);

@@ -1,8 +1,14 @@
 /** Inspects the files of key indexes without the code under test. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { RELEASES } from "./unpacked.ts";
 
 const CRC_BYTES = 4;
+
+/** Whether the release wrote the current format, so that its indexes are used as they are. */
+export function hasFormat3(release: (typeof RELEASES)[number]): boolean {
+  return RELEASES.indexOf(release) > RELEASES.indexOf("cb869cc3");
+}
 
 /** Runs have random names, so a rebuilt index has other files. */
 export function indexFiles(dir: string): string[] {

@@ -1,5 +1,5 @@
 /**
- * The flags, properties, configs, API versions, routes and metrics of 0.3.0 are still accepted. `surface.ts` generated
+ * The flags, properties, configs, API versions, routes and metrics of releases are still accepted. `surface.ts` generated
  * the lists in test/support/golden from the release itself. Remove an entry only if the user docs do not show it, or
  * if the changelog has the upgrade step.
  */

@@ -7,7 +7,16 @@ import { Client } from "../../../engine/cluster/client/client.ts";
 import { startBroker } from "../../../engine/embed/index.ts";
 import { TIMELESS } from "./contents.ts";
 
-export const RELEASES = ["b466281", "4e6a637", "651d1347", "ca4ec91c", "95c8e38c", "6b3b8b87", "cb869cc3"] as const;
+export const RELEASES = [
+  "b466281",
+  "4e6a637",
+  "651d1347",
+  "ca4ec91c",
+  "95c8e38c",
+  "6b3b8b87",
+  "cb869cc3",
+  "c0b074c6",
+] as const;
 
 export interface Unpacked<Found> {
   /** A temporary directory in which the tests may create other files. */
