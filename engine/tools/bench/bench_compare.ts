@@ -72,6 +72,8 @@ const SLICE_WARMUP_MS = 500;
 const CLUSTER_WARMUP_MS = 2000;
 const PAIRS = 10;
 const TOPIC_REMOVAL_MS = 3500;
+/** Brokers refuse writes on a nearly full disk, and a slice writes hundreds of megabytes. */
+const BYTES_NEEDED = 2 * 2 ** 30;
 const STOP_MS_MAX = 1000;
 const STEAL_PERCENT_MAX = 1;
 const FOREIGN_PERCENT_MAX = 12;
@@ -106,7 +108,7 @@ export async function compare(flags: Flags, names: readonly string[], terminal: 
     firstWarmupMs: timeOf(flags, "first-warm-up"),
   });
   checkPage(flags);
-  const host = openWorkspace(flags.text("dir"));
+  const host = openWorkspace(flags.text("dir"), names.some(isStartedHere) ? BYTES_NEEDED : 0);
   const { interrupted, ...rest } = benchWorld(flags, securityOf(flags));
   const { clock } = rest;
   const tell = (line: string): void => terminal.error(`${line}\n`);
@@ -132,6 +134,7 @@ export async function compare(flags: Flags, names: readonly string[], terminal: 
         cluster === null ? openSide(name, starting) : startCluster(name, cluster, starting));
       const opened: Opened = { side, session: null };
       open.push(opened);
+      limit.endOn(side.exit);
       const own: LoadPlan = side.flushesAsStarted ? { ...plan, flush: "broker" } : plan;
       const topicConfigs = plan.kind === "fetch" ? {} : without(SLICE_TOPIC, side.refusedConfigs);
       const reached = side.commandLine === null ? world : { ...inTheClear, nodePids: side.nodePids };
@@ -169,7 +172,7 @@ export async function compare(flags: Flags, names: readonly string[], terminal: 
   } catch (error) {
     // Ctrl-C ends the brokers that were started here, too: what was lost with them explains nothing.
     if (interrupted.aborted) throw new UsageError("interrupted", { cause: error });
-    if (limit.reason === null) throw error;
+    if (limit.reason === null || limit.hasFailed) throw error;
     throw new UsageError("the time ran out before both brokers were ready: give more --minutes", { cause: error });
   } finally {
     // The topics of a broker that was started here go with it. Errors were told before.

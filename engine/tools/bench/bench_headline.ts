@@ -76,12 +76,12 @@ export async function benchHeadline(flags: Flags, terminal: Terminal): Promise<n
     samples.failure = limit.reason ?? (error as Error).message;
   }
 
+  const hasFailed = limit.hasFailed || (samples.failure !== null && samples.failure !== limit.reason);
   const report: HeadlineReport = { facts, ...summaryOf(samples), ...samples };
   terminal.out(flags.switch("json") ? `${JSON.stringify(report)}\n` : headlineReportText(report));
   host.abandon();
   await within(clock, STOP_MS_MAX, Promise.all(sides.map((side) => side.stop().catch(ignore))));
   writePage(flags, () => headlineReportHtml(report));
-  const hasFailed = samples.failure !== null && samples.failure !== limit.reason;
   return report.warnings.length > 0 || hasFailed ? 1 : 0;
 }
 
@@ -92,7 +92,9 @@ async function measure({ limit, limitMs, rule, sides, starting }: Run, samples: 
   for (const line of diskLines(samples.disk)) limit.tell(line);
   for (const name of HEADLINE_SIDES) {
     limit.announce(`starting three nodes of ${name}`);
-    sides.push(await limit.run(() => startCluster(name, HEADLINE_CLUSTER, starting)));
+    const side = await limit.run(() => startCluster(name, HEADLINE_CLUSTER, starting));
+    sides.push(side);
+    limit.endOn(side.exit);
   }
   const machine = new SystemMachineWatch();
   const world = { clock, machine, rule, sides, driver: workloadDriver(host, starting.kafkaLibs) };

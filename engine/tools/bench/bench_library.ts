@@ -30,6 +30,8 @@ const SETUP_MS = 20_000;
 const BYTES_NEEDED = 2 ** 30;
 const GRACE_MS = 2_000;
 const REMOVAL_MS_MAX = 5_000;
+/** Names a broker that has stopped responding before the time runs out, and lets the process exit soon after. */
+const SILENCE_MS_MAX = 10_000;
 
 interface Row {
   readonly api: "openDatabase" | "connect";
@@ -60,7 +62,8 @@ export async function benchLibrary(flags: Flags, terminal: Terminal): Promise<nu
   const facts = runFacts();
   const clock = new SystemClock();
   const limitMs = 2 * STEP_COUNT * 1.5 * stepMs + SETUP_MS + CLEANUP_MS;
-  const tell = (line: string): void => void (terminal.interactive && terminal.error(`${line}\n`));
+  const showsProgress = terminal.interactive || !flags.switch("json");
+  const tell = (line: string): void => void (showsProgress && terminal.error(`${line}\n`));
   using limit = new TimeLimit({ clock, limitMs, interrupted: interruption(clock), tell });
   const result: LibraryResult = { disk: null, rows: [], problems: [] };
   const run: Run = { clock, limit, stepMs, result };
@@ -99,7 +102,8 @@ async function timeLocally(run: Run, host: ProcessHost): Promise<void> {
   host.removeDirectory(dir);
   const options = { host, clock, millrace: ownCommand(), kafkaLibs: null, flush: "commit", tell: ignore } as const;
   const broker = await limit.run(() => startMillrace({ ...options, properties: {} }));
-  const connection = await limit.run(() => connect(`kafka://${broker.address}`, { signal: limit.signal }));
+  limit.endOn(broker.exit);
+  const connection = await connectTo(run, `kafka://${broker.address}`);
   try {
     await timeSteps(run, "connect", connection, "bench");
   } finally {
@@ -108,8 +112,8 @@ async function timeLocally(run: Run, host: ProcessHost): Promise<void> {
 }
 
 async function timeBroker(run: Run, url: string): Promise<void> {
-  const { clock, limit, result } = run;
-  const connection = await limit.run(() => connect(url, { signal: limit.signal }));
+  const { clock, result } = run;
+  const connection = await connectTo(run, url);
   const topic = `millrace-bench-library-${randomUUID()}`;
   try {
     await timeSteps(run, "connect", connection, topic);
@@ -119,6 +123,10 @@ async function timeBroker(run: Run, url: string): Promise<void> {
     });
     await within(clock, GRACE_MS, connection.close().catch(ignore));
   }
+}
+
+function connectTo({ limit }: Run, url: string): Promise<Connection> {
+  return limit.run(() => connect(url, { signal: limit.signal, timeout: SILENCE_MS_MAX }));
 }
 
 async function timeSteps(run: Run, api: Row["api"], connection: Connection, name: string): Promise<void> {

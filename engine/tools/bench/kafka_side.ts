@@ -100,7 +100,7 @@ async function download(host: ProcessHost, command: readonly string[], tell: Sta
   });
   const code = await maven.exited.finally(cancel);
   if (code === 0) return;
-  const reason = /^\[ERROR\] (.{1,300})/m.exec(maven.output)?.[1] ?? `it ended with code ${code}`;
+  const reason = /^\[ERROR\] (?!BUILD FAILURE)(\w.{0,300})/m.exec(maven.output)?.[1] ?? `it ended with code ${code}`;
   throw new UsageError(`Maven could not fetch Kafka: ${reason}; try again, or name a download with --kafka-libs`);
 }
 

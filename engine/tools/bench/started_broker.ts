@@ -19,6 +19,8 @@ export interface Side {
   readonly program: ChildProgram | null;
   /** The processes of a cluster, or of a node with several brokers, that was started here. */
   readonly nodePids?: readonly number[];
+  /** Resolves to a reason when one of the processes that were started here exits. */
+  readonly exit?: Promise<string>;
   /** Of a cluster with a round trip. */
   readonly proxy?: DelayProxy;
   /** It syncs as it was told at its start: topics need not say so, and cannot. */
@@ -92,7 +94,13 @@ export async function startBroker(
   }
   const startMs = clock.monotonicMs() - startedAt;
   const about = { name, address, commandLine: command.join(" "), startMs, program, stop };
-  return { ...about, flushesAsStarted: false, refusedConfigs: [] };
+  return { ...about, exit: exitOf(name, program), flushesAsStarted: false, refusedConfigs: [] };
+}
+
+export async function exitOf(name: string, program: ChildProgram): Promise<string> {
+  const code = await program.exited;
+  const said = lastLine(program.output);
+  return `${name} has exited with code ${code}${said === "" ? "" : ` (${said})`}`;
 }
 
 /** Asks until it names so many brokers. */

@@ -8,7 +8,7 @@ import { KAFKA_CLUSTER_ID, kafkaCommand, kafkaFormatCommand, kafkaLibs } from ".
 import { PortRuns, brokerFlags } from "./machine_brokers.ts";
 import type { ChildProgram, ProcessHost } from "./process_host.ts";
 import { processTree } from "./process_tree.ts";
-import { MATCHED_PROPERTIES, ready, runToEnd } from "./started_broker.ts";
+import { MATCHED_PROPERTIES, exitOf, ready, runToEnd } from "./started_broker.ts";
 import type { Side, StartOptions } from "./started_broker.ts";
 
 interface Commands {
@@ -63,6 +63,7 @@ export async function startCluster(name: string, shape: ClusterShape, options: S
       startMs: clock.monotonicMs() - startedAt,
       program: programs[0]!,
       nodePids: programs.flatMap(({ pid }) => processTree(pid)),
+      exit: Promise.race(programs.map((program, at) => exitOf(`node ${at + 1} of ${name}`, program))),
       ...(proxy !== null && { proxy }),
       flushesAsStarted: false,
       refusedConfigs: [],

@@ -8,6 +8,7 @@ export const MINUTE_MS = 60_000;
 /** The end of the time is kept for the report and for removing what was made. */
 export const CLEANUP_MS = 10_000;
 const SILENCE_MS_MAX = 15_000;
+const EXIT_NOTICE_MS = 2_000;
 
 export interface TimeLimitOptions {
   readonly clock: Clock;
@@ -18,21 +19,23 @@ export interface TimeLimitOptions {
 
 /** Starts when it is made. Its owner disposes of it. */
 export class TimeLimit implements Disposable {
-  /** Aborted by Ctrl-C, or when only the time for cleaning up is left. */
+  /** Aborted by Ctrl-C, by a failure, or when only the time for cleaning up is left. */
   readonly signal: AbortSignal;
   readonly #options: TimeLimitOptions;
   readonly #startedMs: number;
   readonly #cancels: readonly Cancel[];
+  readonly #ended = new AbortController();
+  readonly #failures: Promise<void>[] = [];
+  #failure: string | null = null;
   #activity: string = "starting";
   #cancelReminder: Cancel = ignore;
 
   constructor(options: TimeLimitOptions) {
     const { clock, interrupted, limitMs } = options;
-    const expired = new AbortController();
     this.#options = options;
     this.#startedMs = clock.monotonicMs();
-    this.signal = AbortSignal.any([interrupted, expired.signal]);
-    this.#cancels = [clock.after(limitMs - CLEANUP_MS, () => expired.abort()), keepProcessAlive()];
+    this.signal = AbortSignal.any([interrupted, this.#ended.signal]);
+    this.#cancels = [clock.after(limitMs - CLEANUP_MS, () => this.#ended.abort()), keepProcessAlive()];
   }
 
   get elapsedMs(): number {
@@ -42,7 +45,21 @@ export class TimeLimit implements Disposable {
   /** Why the work has to end. Null while it may go on. */
   get reason(): string | null {
     if (this.#options.interrupted.aborted) return "interrupted";
-    return this.signal.aborted ? "the time ran out" : null;
+    return this.#failure ?? (this.signal.aborted ? "the time ran out" : null);
+  }
+
+  get hasFailed(): boolean {
+    return this.#failure !== null;
+  }
+
+  /** Ends the work with the reason that `failure` resolves to, unless it has ended before. */
+  endOn(failure: Promise<string> | undefined): void {
+    const end = (reason: string): void => {
+      if (this.signal.aborted) return;
+      this.#failure = reason;
+      this.#ended.abort();
+    };
+    if (failure !== undefined) this.#failures.push(failure.then(end));
   }
 
   /**
@@ -55,6 +72,10 @@ export class TimeLimit implements Disposable {
     try {
       return await untilAborted(running, this.signal);
     } catch (error) {
+      // A broker's connections close before its exit is reported, and the exit is the better explanation.
+      if (this.reason === null && this.#failures.length > 0) {
+        await within(this.#options.clock, EXIT_NOTICE_MS, Promise.race(this.#failures));
+      }
       if (this.reason === null) throw error;
       await within(this.#options.clock, graceMs, running.then(ignore, ignore));
       throw new UsageError(this.reason, { cause: error });

@@ -2,6 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { mkdirSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { processTree } from "../../../engine/tools/bench/process_tree.ts";
 import { interruptedBench } from "../../support/bench/interrupted.ts";
 import { MAIN, cliWorld, millrace, printed } from "../../support/cli/harness.ts";
 import { run } from "../../support/programs/process.ts";
@@ -27,7 +28,8 @@ test("bench disk measures, and leaves nothing", async () => {
 
 test("bench library times both APIs, names the disk, and leaves nothing", async () => {
   const dir = userDirectory("library");
-  const out = await printed(["bench", "library", "--dir", dir, "--duration", "20ms"]);
+  const { code, error, out } = await millrace(["bench", "library", "--dir", dir, "--duration", "20ms"]);
+  expect([code, error.match(/\] timing (openDatabase|connect): /g)?.length]).toEqual([0, 8]);
   expect(out.match(/^(openDatabase|connect): .* [\d,.]+ +[\d.]+ \w+ +[\d.]+ \w+$/gm)).toHaveLength(8);
   expect(out).toContain("\nDisk: ");
   expect(readdirSync(dir)).toEqual(["mine"]);
@@ -39,6 +41,22 @@ test("bench library on a given broker removes its topic", async () => {
   expect(await topics()).not.toContain("millrace-bench");
 });
 
+test("bench compare ends as soon as a broker that it has started exits, and names it", async () => {
+  const dir = userDirectory("killed");
+  const flags = "--first-warm-up 10m --no-floor --rate 10 --batch-size 1".split(" ");
+  let isKilled = false;
+  const killBroker = (error: string, pid: number): boolean => {
+    if (error.includes("warming up") && !isKilled) isKilled = process.kill(processTree(pid).at(-1)!, "SIGKILL");
+    return false;
+  };
+  const { code, error } = await interruptedBench(
+    ["compare", "millrace", world.at[1]!, "--dir", dir, ...flags],
+    killBroker,
+  );
+  expect([code, error]).toEqual([1, expect.stringContaining("millrace has exited with code")]);
+  expect(readdirSync(dir)).toEqual(["mine"]);
+});
+
 describe("after Ctrl-C", () => {
   test("bench disk has removed its directory", async () => {
     const dir = userDirectory("interrupted-disk");
@@ -48,7 +66,7 @@ describe("after Ctrl-C", () => {
 
   test("bench library has removed its topic", async () => {
     const hasTopic = async (): Promise<boolean> => (await topics()).includes("millrace-bench");
-    const ended = await interruptedBench(["library", ...world.at, "-d", "10m"], hasTopic);
+    const ended = await interruptedBench(["library", ...world.at, "-d", "10m", "--json"], hasTopic);
     expect([ended.code, ended.error, await hasTopic()]).toEqual([1, "millrace: interrupted\n", false]);
   });
 
