@@ -2,6 +2,8 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { printed } from "../../support/cli/harness.ts";
+import { until } from "../../support/programs/until.ts";
 import { Program, run } from "../../support/programs/process.ts";
 import { freePair } from "../../support/node/machines.ts";
 import { PAGE_TIMEOUT_MS, WHY_NOT, blocksOf, makeClone, npmEnv, readPage, runPage } from "../../support/docs/pages.ts";
@@ -64,7 +66,13 @@ describe.skipIf(WHY_NOT !== null)("the README", () => {
       const lines = block.replaceAll(/\b9\d92\b/g, (port) => ports.get(port)!);
       const nodes = await startNodes(lines.match(/^npm start .*/gm)!, cwd);
       expect(nodes).toHaveLength(3);
-      expect(await expectRun({ DATABASE: /^DATABASE=(\S+) node app\.mjs$/m.exec(lines)![1]! })).toBe(events(4));
+      const at = ["-b", `127.0.0.1:${ports.get("9092")}`];
+      await printed([.../^npx millrace (topics .*)$/m.exec(lines)![1]!.split(" "), ...at]);
+      const env = { DATABASE: /^DATABASE=(\S+) node app\.mjs$/m.exec(lines)![1]! };
+      expect(await expectRun(env)).toBe(events(4));
+      await until("nothing is at risk", async () => !(await printed(["cluster", ...at])).includes("at risk:"));
+      expect(await nodes.shift()!.stop()).toBe(0);
+      expect(await expectRun(env)).toBe(events(5));
       for (const node of nodes.reverse()) expect(await node.stop()).toBe(0);
     },
     PAGE_TIMEOUT_MS,

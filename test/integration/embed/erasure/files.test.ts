@@ -121,7 +121,8 @@ test("a purge that the disk fails says so, keeps the key erased, and succeeds la
   // The periodic check of the data directory asks too, and must not refuse appends.
   const full = spyOn(log.disk, "freeBytesSoon").mockImplementation((at) => (at === log.dir ? 0 : 100_000_000_000));
   const { left } = await topic.purge().finally(() => full.mockRestore());
-  expect(left).toEqual([{ partition: 0, nodeId: 1, reason: expect.stringContaining("ENOSPC") }]);
+  // One segment has the record, and one its erasure.
+  expect(left).toEqual(Array(2).fill({ partition: 0, nodeId: 1, reason: expect.stringContaining("ENOSPC") }));
   await expectOthers(topic, 14_000, [5]);
   expect(await topic.purge()).toEqual(DONE);
   expect(filesWith(dir, KEY)).toEqual([]);
