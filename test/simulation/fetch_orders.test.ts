@@ -28,7 +28,7 @@ const WAITING_PRELUDES = ["at the end of the log", "sent for evicted batches"];
 function transitionsOf({ hasClosedLog, maxWaitMs }: Setting): string[] {
   const waits = ["loading", ...(maxWaitMs > 0 ? ["parked"] : []), ...(hasClosedLog ? ["opening"] : [])];
   return [
-    ...["decoding > planning", "planning > encoding", "encoding > answered"],
+    ...["decoding > planning", "planning > encoding", "encoding > responded"],
     ...waits.flatMap((wait) => [`planning > ${wait}`, `${wait} > planning`, `${wait} > abandoned`]),
   ];
 }

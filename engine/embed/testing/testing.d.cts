@@ -212,7 +212,7 @@ export interface TestBroker extends AsyncDisposable {
     waitForCommit(group: string, topic: string, offset: number, options?: WaitForCommitOptions): Promise<number>;
     /** The next produce request gets this error, and its records are not stored. */
     failNextProduce(error: ErrorName | number, options?: FaultOptions): void;
-    /** The next produce request is carried out, and its connection is closed in place of the answer. */
+    /** The next produce request is carried out, and its connection is closed in place of the response. */
     loseNextAnswer(options?: LostAnswerOptions): void;
     /** Each sync of records takes so long by the broker's clock. 0 ends it, also for those that wait. */
     slowDisk(ms: number): void;

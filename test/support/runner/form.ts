@@ -13,6 +13,11 @@ export function sampled<Case>(cases: readonly Case[]): Case[] {
   return cases.filter((_, index) => FORM !== "short" || index % SAMPLE_STRIDE === 0);
 }
 
+/** Returns all cases, or in the short form the first and the last. */
+export function sampledEnds<Case>(cases: readonly Case[]): Case[] {
+  return cases.filter((_, index) => FORM !== "short" || index === 0 || index === cases.length - 1);
+}
+
 /** The long form runs the test in any case. A test that is left out is not registered, because CI fails on skips. */
 export function testUsuallyIf(isWanted: boolean): Register {
   return isWanted || FORM === "long" ? test : () => {};

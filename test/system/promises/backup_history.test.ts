@@ -4,7 +4,7 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { millrace, printed } from "../../support/cli/harness.ts";
 import { createTopic } from "./contents.ts";
-import { RELEASES, unpacked, withClient } from "./unpacked.ts";
+import { releasesSince, unpacked, withClient } from "./unpacked.ts";
 
 interface Manifest {
   readonly metadata: { readonly history: { readonly committed: { endOffset: number }[] } };
@@ -18,7 +18,7 @@ function lengthenHistory(path: string): void {
   writeFileSync(path, `${Bun.SHA256.hash(json, "hex")}\n${json}\n`);
 }
 
-describe.each(RELEASES.slice(4))("backups of %s", (release) => {
+describe.each(releasesSince(4))("backups of %s", (release) => {
   const golden = unpacked(release, "backups");
 
   test("are deleted only by a node that continues their history", async () => {

@@ -9,11 +9,11 @@ import { TIMELESS } from "./contents.ts";
 import { GrownCluster } from "./grown_cluster.ts";
 import { readAll, tellAll } from "./inventory.ts";
 import type { Inventory, TopicPlace } from "./inventory.ts";
-import { RELEASES, unpacked, withClient } from "./unpacked.ts";
+import { releasesSince, unpacked, withClient } from "./unpacked.ts";
 
 const TIMEOUT_MS = 300_000;
 /** The first release had neither clusters nor backups. */
-const LATER_RELEASES = RELEASES.slice(1);
+const LATER_RELEASES = releasesSince(1);
 
 describe.each(LATER_RELEASES)("a cluster that grew from one node under %s, of which one was killed", (release) => {
   const golden = unpacked<Record<string, unknown>>(release, "grown");
@@ -40,7 +40,7 @@ describe.each(LATER_RELEASES)("a cluster that grew from one node under %s, of wh
   );
 });
 
-describe.each(RELEASES.slice(4))("the history marks in a cluster of %s", (release) => {
+describe.each(releasesSince(4))("the history marks in a cluster of %s", (release) => {
   const golden = unpacked(release, "grown");
   const outsider = unpacked(release, "killed");
   const METADATA = "__cluster_metadata-0";

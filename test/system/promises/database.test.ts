@@ -5,9 +5,9 @@ import { problemsIn } from "../../support/programs/millrace.ts";
 import { readDatabase } from "./database_contents.ts";
 import type { DatabaseInventory } from "./database_contents.ts";
 import { hasFormat3, indexFiles, indexFormats } from "./key_indexes.ts";
-import { RELEASES, unpacked } from "./unpacked.ts";
+import { releasesSince, unpacked } from "./unpacked.ts";
 
-describe.each(RELEASES.slice(3))("a database of %s", (release) => {
+describe.each(releasesSince(3))("a database of %s", (release) => {
   const golden = unpacked<DatabaseInventory>(release, "database");
 
   test("has its records, keys and positions, and gets key indexes of format 3 once", async () => {

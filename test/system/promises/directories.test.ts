@@ -10,10 +10,10 @@ import { ask } from "./asking.ts";
 import { TIMELESS } from "./contents.ts";
 import { readAll, tellAll } from "./inventory.ts";
 import type { Inventory, TopicPlace } from "./inventory.ts";
-import { RELEASES, unpacked, withClient } from "./unpacked.ts";
+import { releasesSince, unpacked, withClient } from "./unpacked.ts";
 
 describe.each(
-  RELEASES.flatMap((release) => [
+  releasesSince(0).flatMap((release) => [
     [release, "after a clean stop", "stopped"],
     [release, "after a kill, with a journal", "killed"],
     [release, "after a power cut, with records that only the journal has", "cut"],

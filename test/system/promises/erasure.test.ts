@@ -6,7 +6,7 @@ import { checkDatabase, streamHandler } from "../../../engine/embed/index.ts";
 import { systemMachine } from "../../../engine/embed/machine.ts";
 import { MovedClock } from "../../../engine/embed/testing/moved_clock.ts";
 import { until } from "../../support/programs/until.ts";
-import { RELEASES, unpacked } from "./unpacked.ts";
+import { releasesSince, unpacked } from "./unpacked.ts";
 
 const MINUTE = 60_000;
 setDefaultTimeout(300_000);
@@ -14,7 +14,7 @@ setDefaultTimeout(300_000);
 const filesWith = (dir: string, text: string): string[] =>
   [...new Bun.Glob("**").scanSync({ cwd: dir, absolute: true })].filter((path) => readFileSync(path).includes(text));
 
-describe.each(RELEASES.slice(7))("the streams of %s", (release) => {
+describe.each(releasesSince(7))("the streams of %s", (release) => {
   const golden = unpacked<{ writtenMs: number }>(release, "erasure");
   const open = (clock: MovedClock) => openOn(golden.dir, {}, { ...systemMachine(undefined), clock });
 

@@ -4,7 +4,7 @@ import { eventually } from "../../support/node/nodes.ts";
 import { NODE, WITH_ACLS, Worker } from "./feature_contents.ts";
 import type { FeatureInventory } from "./feature_contents.ts";
 import { CURRENT, FixedService } from "./fixed_service.ts";
-import { RELEASES, unpacked } from "./unpacked.ts";
+import { releasesSince, unpacked } from "./unpacked.ts";
 
 const TIMEOUT_MS = 600_000;
 
@@ -20,7 +20,7 @@ function letterFor(offset: number): [string, Record<string, string>] {
   return [`job ${offset}`, headers];
 }
 
-describe.each(RELEASES.slice(5))("a node of %s at the feature levels of Kafka 4.4", (release) => {
+describe.each(releasesSince(5))("a node of %s at the feature levels of Kafka 4.4", (release) => {
   let node: FixedService;
   // Registered first, so that the node stops before its directory is deleted.
   afterAll(() => node.stop(), TIMEOUT_MS);

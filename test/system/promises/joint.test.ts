@@ -7,7 +7,7 @@ import { problemsIn } from "../../support/programs/millrace.ts";
 import { readLedger, transfer, TRANSFERS } from "./joint_contents.ts";
 import type { JointInventory, Ledger } from "./joint_contents.ts";
 import { hasFormat3, indexFiles, indexFormats } from "./key_indexes.ts";
-import { RELEASES, unpacked } from "./unpacked.ts";
+import { releasesSince, unpacked } from "./unpacked.ts";
 
 const JOURNAL = "millrace.journal/0";
 const RECEIPTS = `${JOURNAL}.receipts`;
@@ -30,7 +30,7 @@ async function ledgerIn(dir: string): Promise<Ledger> {
   return await readLedger(database);
 }
 
-describe.each(RELEASES.slice(4))("a killed database of %s", (release) => {
+describe.each(releasesSince(4))("a killed database of %s", (release) => {
   const golden = unpacked<JointInventory>(release, "joint");
 
   function copy(): string {

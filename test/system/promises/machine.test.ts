@@ -5,7 +5,7 @@ import { printed } from "../../support/cli/harness.ts";
 import { eventually } from "../../support/node/nodes.ts";
 import { CURRENT, FixedService } from "./fixed_service.ts";
 import { ASSIGNMENTS, MACHINE, TWO_BROKERS, valuesFor, writeRound } from "./machine_contents.ts";
-import { RELEASES, unpacked } from "./unpacked.ts";
+import { releasesSince, unpacked } from "./unpacked.ts";
 
 const TIMEOUT_MS = 600_000;
 
@@ -40,7 +40,7 @@ async function expectServed(dir: string, flags: readonly string[], rounds: reado
   await expectOpens(dir, flags, rounds);
 }
 
-describe.each(RELEASES.slice(5))("a machine of %s with two brokers", (release) => {
+describe.each(releasesSince(5))("a machine of %s with two brokers", (release) => {
   const machine = unpacked(release, "machine");
   const backups = unpacked(release, "machine_backups");
 
@@ -74,7 +74,7 @@ describe.each(RELEASES.slice(5))("a machine of %s with two brokers", (release) =
   );
 });
 
-describe.each(RELEASES.slice(6))("a killed machine of %s with two brokers", (release) => {
+describe.each(releasesSince(6))("a killed machine of %s with two brokers", (release) => {
   const machine = unpacked(release, "killed_machine");
   const backups = unpacked(release, "killed_machine_backups");
 

@@ -6,7 +6,7 @@ import { linesOf } from "../../support/objects/tiered_topic.ts";
 import type { TieredTopic } from "../../support/objects/tiered_topic.ts";
 import { withTieredTopic } from "./tiered_broker.ts";
 import type { TieredInventory } from "./tiered_broker.ts";
-import { RELEASES, unpacked } from "./unpacked.ts";
+import { releasesSince, unpacked } from "./unpacked.ts";
 
 const ROOT = join(import.meta.dir, "../../..");
 
@@ -23,7 +23,7 @@ function markAsOriginal(dir: string): void {
   writeFileSync(path, JSON.stringify({ ...(JSON.parse(readFileSync(path, "utf8")) as object), directory }));
 }
 
-describe.each(RELEASES.slice(3))("an object store that %s owns", (release) => {
+describe.each(releasesSince(3))("an object store that %s owns", (release) => {
   const golden = unpacked<TieredInventory>(release, "tiered");
 
   function copy(name: string): string {

@@ -6,12 +6,12 @@ import { systemMachine } from "../../../engine/embed/machine.ts";
 import { MovedClock } from "../../../engine/embed/testing/moved_clock.ts";
 import { untilCounts } from "../../support/connection/queue_contract.ts";
 import { until } from "../../support/programs/until.ts";
-import { RELEASES, unpacked } from "./unpacked.ts";
+import { releasesSince, unpacked } from "./unpacked.ts";
 
 const HOUR = 3_600_000;
 const TIMEOUT_MS = 300_000;
 
-describe.each(["ce08cac2", ...RELEASES.slice(7)])("a queue of %s", (release) => {
+describe.each(["ce08cac2", ...releasesSince(7)])("a queue of %s", (release) => {
   const golden = unpacked<{ writtenMs: number }>(release, "queue");
 
   test(

@@ -3,9 +3,9 @@ import { describe, expect, test } from "bun:test";
 import { startBroker } from "../../../engine/embed/index.ts";
 import { avroRecord, callRegistry, readSchemas, SCHEMAS } from "./schema_contents.ts";
 import type { SchemaInventory } from "./schema_contents.ts";
-import { RELEASES, unpacked } from "./unpacked.ts";
+import { releasesSince, unpacked } from "./unpacked.ts";
 
-describe.each(RELEASES.slice(3))("the schemas of %s", (release) => {
+describe.each(releasesSince(3))("the schemas of %s", (release) => {
   const golden = unpacked<SchemaInventory>(release, "schemas");
 
   test("are served and found by their text, and no ID is reused", async () => {

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { checkDatabase, openDatabase, restoreDatabase } from "../../../engine/embed/index.ts";
-import { RELEASES, unpacked } from "./unpacked.ts";
+import { releasesSince, unpacked } from "./unpacked.ts";
 
 const TIMEOUT_MS = 300_000;
 const REFUSED = { code: "OFFSET_OUT_OF_RANGE" };
@@ -23,7 +23,7 @@ async function expectPositions(dir: string): Promise<void> {
   expect(await unread(dir, "behind").catch((error: unknown) => error)).toMatchObject(REFUSED);
 }
 
-describe.each(RELEASES.slice(5))("a database of %s whose aborted records are deleted", (release) => {
+describe.each(releasesSince(5))("a database of %s whose aborted records are deleted", (release) => {
   const golden = unpacked(release, "skipped");
   const backups = unpacked(release, "skipped_backups");
 

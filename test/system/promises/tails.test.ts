@@ -8,7 +8,7 @@ import { problemsIn } from "../../support/programs/millrace.ts";
 import { produce, TIMELESS } from "./contents.ts";
 import { offsetsNotInSegment, PARTITIONS, TOPIC, valueAt } from "./tail_contents.ts";
 import type { TailInventory } from "./tail_contents.ts";
-import { RELEASES, unpacked, withClient } from "./unpacked.ts";
+import { releasesSince, unpacked, withClient } from "./unpacked.ts";
 
 async function expectRecords(dir: string, count: number, readOnly: boolean): Promise<void> {
   for (const partition of PARTITIONS) {
@@ -25,7 +25,7 @@ async function expectRecords(dir: string, count: number, readOnly: boolean): Pro
   }
 }
 
-describe.each(RELEASES.slice(3))("a directory of %s with unwritten tails", (release) => {
+describe.each(releasesSince(3))("a directory of %s with unwritten tails", (release) => {
   const golden = unpacked<TailInventory>(release, "tails");
 
   function copy(name: string): string {

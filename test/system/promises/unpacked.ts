@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Client } from "../../../engine/cluster/client/client.ts";
 import { startBroker } from "../../../engine/embed/index.ts";
+import { sampledEnds } from "../../support/runner/form.ts";
 import { TIMELESS } from "./contents.ts";
 
 export const RELEASES = [
@@ -17,6 +18,11 @@ export const RELEASES = [
   "cb869cc3",
   "c0b074c6",
 ] as const;
+
+/** The gate takes only the oldest and the newest, so that it does not grow with each release. */
+export function releasesSince(index: number): (typeof RELEASES)[number][] {
+  return sampledEnds(RELEASES.slice(index));
+}
 
 export interface Unpacked<Found> {
   /** A temporary directory in which the tests may create other files. */

@@ -3,12 +3,12 @@ import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { Op, ZkError } from "../../../engine/zookeeper/wire/protocol.ts";
 import { problemsIn } from "../../support/programs/millrace.ts";
-import { RELEASES, unpacked } from "./unpacked.ts";
+import { releasesSince, unpacked } from "./unpacked.ts";
 import { fillZnodes, succeeds, treeOf } from "./znode_contents.ts";
 import type { ZnodeInventory } from "./znode_contents.ts";
 import { LAYOUTS, SESSION_MS, ZnodeServers } from "./znode_servers.ts";
 
-const CASES = RELEASES.slice(2).flatMap((release) => LAYOUTS.map((layout) => [release, layout] as const));
+const CASES = releasesSince(2).flatMap((release) => LAYOUTS.map((layout) => [release, layout] as const));
 
 describe.each(CASES)("znodes of %s, %s", (release, layout) => {
   const golden = unpacked<ZnodeInventory>(release, layout);

@@ -16,7 +16,8 @@ test(
   "it has one ready line, log, health port and web UI, and restarts what fails",
   async () => {
     const node = service();
-    await node.serve(3, "--create-topics", "events:6:1");
+    // While the first broker restarts, another test's broker could take the default port.
+    await node.serve(3, "--create-topics", "events:6:1", "--page-port", "0");
     const program = node.program!;
     await program.waitFor(/^broker 3: /m, TIMEOUT_MS);
     for (const [at, dir] of ["", "/millrace.brokers/2", "/millrace.brokers/3"].entries()) {
