@@ -14,13 +14,13 @@ import type { Sample } from "../../../../bench/zones/slice.ts";
 
 test("the pages and charts are what the raw data gives", () => {
   const files = renderedFiles(RESULTS);
-  expect([...files.keys()]).toContain(join(ROOT, "docs/performance/kafka.md"));
+  expect([...files.keys()]).toContain(join(ROOT, "README.md"));
   for (const [path, text] of files) expect(readFileSync(path, "utf8"), path).toBe(text);
 });
 
-test("each stored result is a planned one, and each has its place in the manual", () => {
+test("the stored results are the planned ones, and each has its place in the manual", () => {
   const stored = readdirSync(RESULTS).filter((name) => name.endsWith(".json"));
-  expect(PLAN.map(({ name }) => `${name}.json`)).toEqual(expect.arrayContaining(stored));
+  expect(stored.toSorted()).toEqual(PLAN.map(({ name }) => `${name}.json`).toSorted());
   for (const { name, page } of PLAN.flatMap(({ sections }) => sections)) {
     for (const mark of marksOf(name)) expect(readFileSync(join(ROOT, page), "utf8"), page).toContain(mark);
   }
