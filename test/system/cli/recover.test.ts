@@ -3,7 +3,9 @@ import { afterAll, expect, test } from "bun:test";
 import { cpSync, mkdtempSync, readFileSync, readdirSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { openOn } from "../../../engine/embed/database/database.ts";
 import { openDatabase, openLog } from "../../../engine/embed/index.ts";
+import { systemMachine } from "../../../engine/embed/machine.ts";
 import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
 import { millrace, printed } from "../../support/cli/harness.ts";
 
@@ -17,10 +19,16 @@ const DAMAGED = { code: "DAMAGED", message: expect.stringContaining("millrace re
 /** An index this small rules out a commit by the journal. */
 const BY_COORDINATOR = { "segment.index.bytes": 4_096 };
 
+/** A database whose fsyncs are slow or overlap starts a journal after all, which would restore the record. */
+function openWithoutJournal(dir: string) {
+  const machine = { ...systemMachine(undefined), tuning: { journal: { sharedSyncsMin: Infinity } } };
+  return openOn(dir, {}, machine);
+}
+
 /** Each order is followed by its commit marker. */
-async function written(isClosed: boolean, config = {}) {
+async function written(isClosed: boolean, config = {}, open = openDatabase) {
   const dir = mkdtempSync(join(root, "data-"));
-  await using db = await openDatabase(dir);
+  await using db = await open(dir);
   const orders = await db.topic("orders");
   const outbox = await db.topic("outbox", { config });
   for (const value of ORDERS)
@@ -28,15 +36,6 @@ async function written(isClosed: boolean, config = {}) {
   await (await orders.position("reader")).save((await orders.get("order 3."))!);
   if (!isClosed) cpSync(dir, `${dir}-copy`, { recursive: true });
   return isClosed ? dir : `${dir}-copy`;
-}
-
-/** A database whose fsyncs are slow or overlap starts a journal after all, which would restore the record. */
-async function crashedWithoutJournal() {
-  for (let attempt = 0; attempt < 20; attempt++) {
-    const dir = await written(false, BY_COORDINATOR);
-    if (!readdirSync(dir).includes("millrace.journal")) return dir;
-  }
-  throw new Error("every database has started a journal");
 }
 
 function flip(path: string, text: string) {
@@ -64,7 +63,8 @@ test("one flipped bit after a crash costs nothing while the journal has the reco
 });
 
 test("one flipped bit after a crash costs one record, and only when the operator accepts that", async () => {
-  const dir = await crashedWithoutJournal();
+  const dir = await written(false, BY_COORDINATOR, openWithoutJournal);
+  expect(readdirSync(dir)).not.toContain("millrace.journal");
   flip(join(dir, "orders-0", SEGMENT), "order 5.");
   await expect(use(dir)).rejects.toMatchObject(DAMAGED);
   await expect(openLog({ dir, topic: "orders", readOnly: true })).rejects.toMatchObject(DAMAGED);
