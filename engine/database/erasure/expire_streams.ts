@@ -129,8 +129,7 @@ export async function carryExpiries(home: Home, end: number): Promise<void> {
       hasCarried = true;
       return [expiry.isOver ? recordOf(stream, {}) : recordOf(stream, renewed(home, stream, !isQuiet))];
     });
-    // Unlike a client, the node may use the room that is kept on a nearly full disk.
-    await appendSteps(context, target, steps, log.retention.gate.isExhausted ? "client" : "coordinator");
+    await appendSteps(context, target, steps);
   }
   // Otherwise a power loss could keep the deletion and lose these records.
   if (hasCarried) await log.flush();
