@@ -1,7 +1,9 @@
 /** Which code a result has measured. */
 
-/** All files but those that a release writes, and documents: none of these changes what is measured. */
-const MEASURED_PATHS = [":/", ":/!bench/results", ":/!docs", ":/!*.md"];
+/** Benchmarks import from test/support, so that counts as measured code, except for the lists of test files. */
+const TESTS = ["unit", "integration", "system", "simulation", "external", "lint", "support/*.txt"];
+const UNMEASURED = ["bench/results", "docs", "*.md", ".ci", ...TESTS.map((path) => `test/${path}`)];
+const MEASURED_PATHS = [":/", ...UNMEASURED.map((path) => `:/!${path}`)];
 
 function git(checkout: string, ...words: readonly string[]): string | null {
   const { stdout, success } = Bun.spawnSync(["git", ...words], { cwd: checkout });
@@ -19,7 +21,7 @@ export function isClean(revision: string): boolean {
   return !/-dirty$|^unknown$/.test(revision);
 }
 
-/** Whether the checkout has the measured code of `revision`. Later commits of results and documents do not matter. */
+/** Whether the checkout has the measured code of `revision`. Later results, documents and tests do not matter. */
 export function hasCodeOf(revision: string, checkout: string = import.meta.dir): boolean {
   if (!isClean(revision) || !isClean(currentRevision(checkout))) return false;
   return git(checkout, "diff", "--quiet", revision, "HEAD", "--", ...MEASURED_PATHS) !== null;

@@ -21,12 +21,13 @@ function write(path: string, text: string): void {
   writeFileSync(join(checkout, path), text);
 }
 
-test("a result holds while only results and documents change", async () => {
+test("a result holds while only results, documents and tests change", async () => {
   await git("init");
   write("engine/a.ts", "1");
   await commit();
   const measured = currentRevision(checkout);
   for (const path of ["bench/results/a.json", "README.md", "CHANGELOG.md", "docs/a/b.md"]) write(path, "1");
+  for (const path of ["test/system/a.test.ts", "test/support/runner/slow.txt", ".ci/run"]) write(path, "1");
   expect([currentRevision(checkout), hasCodeOf(measured, checkout)]).toEqual([measured, true]);
   await commit();
   expect(hasCodeOf(measured, checkout)).toBe(true);
@@ -36,4 +37,9 @@ test("a result holds while only results and documents change", async () => {
   expect([currentRevision(checkout).endsWith("-dirty"), hasCodeOf(measured, checkout)]).toEqual([true, false]);
   await commit();
   expect(hasCodeOf(measured, checkout)).toBe(false);
+
+  const changed = currentRevision(checkout);
+  write("test/support/broker/harness.ts", "1");
+  await commit();
+  expect(hasCodeOf(changed, checkout)).toBe(false);
 });
