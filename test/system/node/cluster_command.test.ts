@@ -27,7 +27,7 @@ test(
 
     const alter = ["topics", ...at, "--alter", "--topic", "orders", "--replication-factor"];
     expect(await printed([...alter, "3"])).toBe(
-      "1 partitions change: `millrace cluster` shows when they are in sync.\n",
+      "Changing 1 partition: `millrace cluster` shows when all are in sync.\n",
     );
     const well = await eventually(
       () => cluster(),

@@ -12,6 +12,7 @@ import {
 } from "../../../core/wire/api/37_create_partitions.ts";
 import type { Command, Flags, Terminal } from "../../shell/command.ts";
 import { CONNECTION_FLAGS, withCluster } from "../../shell/connection_flags.ts";
+import { counted } from "../../shell/units.ts";
 import { parseReplicaAssignment } from "../replicas/replica_assignment.ts";
 import { changeFactor } from "../replicas/replication_factor.ts";
 import { DESCRIPTION_FLAGS, describeTopics } from "./topic_description.ts";
@@ -213,7 +214,7 @@ async function alterFactor(
   const count = await changeFactor(cluster, partitions, topics.map(({ name }) => name), factor);
   if (flags.switch("json")) terminal.out(`${JSON.stringify({ partitions: count })}\n`);
   else if (count === 0) terminal.out(`Every partition has ${factor} already.\n`);
-  else terminal.out(`${count} partitions change: \`millrace cluster\` shows when they are in sync.\n`);
+  else terminal.out(`Changing ${counted(count, "partition")}: \`millrace cluster\` shows when all are in sync.\n`);
   return 0;
 }
 
