@@ -76,14 +76,13 @@ test("replicas that are purged differently are equal, and a repair that brings r
   expect(await compare()).toMatchObject({ code: 0 });
 
   const logs = (text: string) => filesWith(dir, text).filter((name) => name.endsWith(".log"));
-  const purged = join(
-    dir,
-    logs("kept=1").find((name) => !logs("secret").includes(name))!,
-  );
+  const segment = logs("kept=1").find((name) => !logs("secret").includes(name))!;
+  const purged = join(dir, segment);
   const fd = openSync(purged, "r+");
   writeSync(fd, "X", readFileSync(purged).indexOf("kept=1"));
   closeSync(fd);
-  await until("the repair", () => readFileSync(purged).includes("secret=1"));
+  // The file is missing for a moment while the repair swaps it.
+  await until("the repair", () => logs("secret=1").includes(segment));
   expect(await valuesOf(topic, { limit: 1 })).toEqual(["kept=1"]);
   expect((await topic.purge()).left).toEqual([]);
   expect(filesWith(dir, "secret")).toEqual([]);
