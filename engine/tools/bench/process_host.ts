@@ -63,7 +63,7 @@ export class SystemProcessHost implements ProcessHost {
     const child = spawnInto(printed, command, stdin);
     this.#running.add(child);
     let output = "";
-    const readOutput = (): string => (output = (output + printed.readMore()).slice(-OUTPUT_KEPT));
+    const readOutput = (): string => (output = lastLines(output + printed.readMore()));
     const exited = child.exited.then((code) => {
       this.#running.delete(child);
       readOutput();
@@ -140,6 +140,11 @@ export class SystemProcessHost implements ProcessHost {
   isPortFree(port: number): Promise<boolean> {
     return listenBriefly(port).then(() => true, () => false);
   }
+}
+
+/** Cuts between lines, because a reply of the Java client can be longer than what is kept. */
+function lastLines(text: string): string {
+  return text.length <= OUTPUT_KEPT ? text : text.slice(text.lastIndexOf("\n", text.length - OUTPUT_KEPT) + 1);
 }
 
 function listenBriefly(wanted: number): Promise<number> {
