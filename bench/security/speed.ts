@@ -98,21 +98,24 @@ export function handshakes(run: Run): Promise<void> {
 
 /** Measures the time until the ready line, on an existing data directory. */
 export async function start(run: Run): Promise<void> {
-  const dir = newDir(null, "start");
-  const tookMs = async (properties: Properties) => {
+  const secured = { ...KEYS, listeners: "SASL_SSL://127.0.0.1:0", "sasl.enabled.mechanisms": "SCRAM-SHA-512" };
+  // A directory that was once secured refuses a start without security.
+  const plainDir = newDir(null, "start");
+  const securedDir = newDir(null, "start");
+  const tookMs = async (dir: string, properties: Properties) => {
     const began = performance.now();
     const target = await startMillrace({ ...brokerOptions(run, properties), dir });
     const ms = performance.now() - began;
     await target.stop();
     return ms;
   };
-  await tookMs({});
-  const secured = { ...KEYS, listeners: "SASL_SSL://127.0.0.1:0", "sasl.enabled.mechanisms": "SCRAM-SHA-512" };
+  const pair = async (): Promise<[number, number]> => [await tookMs(plainDir, {}), await tookMs(securedDir, secured)];
+  await pair();
   const pairs: [number, number][] = [];
-  while (pairs.length < run.rounds * STARTS_A_ROUND) pairs.push([await tookMs({}), await tookMs(secured)]);
+  while (pairs.length < run.rounds * STARTS_A_ROUND) pairs.push(await pair());
   run.tell("start with TLS and SCRAM", {
     plainMs: median(pairs.map(([plain]) => plain)),
     moreMs: median(pairs.map(([plain, other]) => other - plain)),
   });
-  removeDir(dir);
+  for (const dir of [plainDir, securedDir]) removeDir(dir);
 }
