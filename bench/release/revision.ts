@@ -2,7 +2,16 @@
 
 /** Benchmarks import from test/support, so that counts as measured code, except for the lists of test files. */
 const TESTS = ["unit", "integration", "system", "simulation", "external", "lint", "support/*.txt"];
-const UNMEASURED = ["bench/results", "docs", "*.md", ".ci", ...TESTS.map((path) => `test/${path}`)];
+/** These only display stored results. */
+const RENDERERS = ["*_table*.ts", "headline.ts", "plots.ts", "render.ts"];
+const UNMEASURED = [
+  "bench/results",
+  "docs",
+  "*.md",
+  ".ci",
+  ...TESTS.map((path) => `test/${path}`),
+  ...RENDERERS.map((path) => `bench/release/${path}`),
+];
 const MEASURED_PATHS = [":/", ...UNMEASURED.map((path) => `:/!${path}`)];
 
 function git(checkout: string, ...words: readonly string[]): string | null {

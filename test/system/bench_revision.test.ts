@@ -28,6 +28,7 @@ test("a result holds while only results, documents and tests change", async () =
   const measured = currentRevision(checkout);
   for (const path of ["bench/results/a.json", "README.md", "CHANGELOG.md", "docs/a/b.md"]) write(path, "1");
   for (const path of ["test/system/a.test.ts", "test/support/runner/slow.txt", ".ci/run"]) write(path, "1");
+  write("bench/release/zone_tables.ts", "1");
   expect([currentRevision(checkout), hasCodeOf(measured, checkout)]).toEqual([measured, true]);
   await commit();
   expect(hasCodeOf(measured, checkout)).toBe(true);
