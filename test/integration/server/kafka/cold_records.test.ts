@@ -226,7 +226,8 @@ test("the consumers of a tail share one read of a new batch", async () => {
 async function moveToMemory(): Promise<void> {
   client.close();
   await running.stop();
-  await start({}, mkdtempSync("/dev/shm/millrace-broker-"));
+  // A leap of the clock would start the scrub, which opens each segment and so ends its watch.
+  await start({ "log.scrub.interval.ms": "-1" }, mkdtempSync("/dev/shm/millrace-broker-"));
   await createTopic(client, "t", 1);
 }
 
