@@ -45,7 +45,7 @@ log_of() { echo "$logs/${1//[^A-Za-z0-9]/-}.txt"; }
 cpu_seconds() { awk -v ticks="$(getconf CLK_TCK)" '{ printf "%d", ($16 + $17) / ticks }' "/proc/$1/stat"; }
 
 # Only against hanging: on a busy machine a step takes several times as long as on an idle one.
-STEP_SECONDS_MAX=$(size 3000 43200)
+STEP_SECONDS_MAX=$(gate_size 3000 5400 43200)
 
 is_selected() { [[ "$1" == *"$only"* && "$1" != "$except" ]]; }
 
