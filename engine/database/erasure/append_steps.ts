@@ -39,6 +39,7 @@ export async function appendSteps(
   { lifetime, store }: ExpiryContext,
   { name, partition }: OwnedPartition,
   steps: readonly Step[],
+  source: AppendSource = sourceFor(partition.log.retention.gate),
 ): Promise<void> {
   const { maxMessageBytes, segmentBytes } = partition.log.config;
   for (let next = 0; next < steps.length;) {
@@ -53,7 +54,6 @@ export async function appendSteps(
     if (partition.lacksReplicas) {
       throw new KafkaError(ErrorCode.NOT_ENOUGH_REPLICAS, "fewer replicas are in sync than min.insync.replicas");
     }
-    const source = sourceFor(partition.log.retention.gate);
     const result = partition.append([plainBatch(inputs, store.clock.wallMs(), scans().crc32c)], source);
     if (!result.ok) throw new KafkaError(result.errorCode, result.message);
     const committed = Promise.resolve(partition.committed(result)).then(() => true);

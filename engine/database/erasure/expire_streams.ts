@@ -129,7 +129,8 @@ export async function carryExpiries(home: Home, end: number): Promise<void> {
       hasCarried = true;
       return [expiry.isOver ? recordOf(stream, {}) : recordOf(stream, renewed(home, stream, !isQuiet))];
     });
-    await appendSteps(context, target, steps);
+    // Unlike other steps, these pass the backlog of a slow disk too, because retention waits only an hour for them.
+    await appendSteps(context, target, steps, log.retention.gate.isExhausted ? "client" : "coordinator");
   }
   // Otherwise a power loss could keep the deletion and lose these records.
   if (hasCarried) await log.flush();
