@@ -169,8 +169,8 @@ function deliveriesOf(ranges: readonly string[]): [offset: number, count: number
 }
 
 /**
- * On a busy machine, Kafka misses a release in about one round of twenty, and that round ends there. More rounds would
- * point to a difference in the rules.
+ * On a busy machine, Kafka now and then misses a release, and that round ends there. More such rounds would point to a
+ * difference in the rules.
  */
 const CUT_SHORT_MAX = Math.ceil(ROUNDS / 4);
 let cutShort = 0;
