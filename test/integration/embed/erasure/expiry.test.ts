@@ -272,6 +272,21 @@ test.each([false, true])(
   },
 );
 
+test("a disk that is too slow for clients does not hold a deletion back", async () => {
+  await using world = await secured();
+  const { offset, partition, topic } = world;
+  const { logStartOffset } = partition.log;
+  const append = partition.append.bind(partition);
+  const slowly = spyOn(partition, "append").mockImplementation((batches, source, ...rest) =>
+    source === "client"
+      ? { ok: false, errorCode: ErrorCode.KAFKA_STORAGE_ERROR, message: "the disk is too slow", logStartOffset }
+      : append(batches, source, ...rest),
+  );
+  await topic.deleteBefore(offset);
+  expect(slowly).toHaveBeenCalled();
+  expect<number[]>([partition.log.logStartOffset, partition.log.logEndOffset]).toEqual([offset, offset + 2]);
+});
+
 test("a stream expires on a disk that is too full for clients", async () => {
   await using world = await secured();
   const { partition, topic } = world;
