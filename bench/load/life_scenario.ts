@@ -19,6 +19,7 @@ const TOPIC = "life";
 const IDLE_MS = 2000;
 const LOAD_MS = 2500;
 const KAFKA_STARTS = 2;
+const KILLS_MAX = 5;
 
 const FIGURES = [
   { figure: "startMs", label: ["time to the first Metadata response", "ms", "less"], max: 30 },
@@ -55,14 +56,22 @@ async function liveOnce(start: Start, dir: string, starts: number, options: RunO
   await measureWith(generatorCommand({ ...load, "batch-bytes": 170, "connections": 100, "in-flight": 10 }));
   await measureWith(generatorCommand({ ...load, "batch-bytes": 2 ** 18, "in-flight": 5 }));
   const loadedMib = processMemory(target.pid).residentMib;
-  // It loses its connections, and says so.
-  const cut = measureWith(generatorCommand({ ...load, "batch-bytes": 2 ** 14, "in-flight": 5 })).catch(() => null);
-  await Bun.sleep(LOAD_MS / 2);
-  await target.kill();
-  await cut;
-  const [again, againMs] = await timed(start, dir, (port) => waitForLeader(port, TOPIC));
-  await again.stop();
-  const life = { startMs: median(startsMs), idleMib, loadedMib, againMs };
+  // One recovery takes up to three times as long as the next, so the figure is a median.
+  const recoveriesMs: number[] = [];
+  let running = target;
+  for (let at = 0; at < Math.min(starts, KILLS_MAX); at++) {
+    const command = generatorCommand({ ...load, "port": running.port, "batch-bytes": 2 ** 14, "in-flight": 5 });
+    // It loses its connections, and says so.
+    const cut = measureWith(command).catch(() => null);
+    await Bun.sleep(LOAD_MS / 2);
+    await running.kill();
+    await cut;
+    const [again, againMs] = await timed(start, dir, (port) => waitForLeader(port, TOPIC));
+    recoveriesMs.push(againMs);
+    running = again;
+  }
+  await running.stop();
+  const life = { startMs: median(startsMs), idleMib, loadedMib, againMs: median(recoveriesMs) };
   options.log(`  ${target.name}: ${Object.entries(life).map(([name, value]) => `${name} ${shortNumber(value)}`).join(", ")}`);
   return life;
 }

@@ -61,7 +61,7 @@ const LIMITED =
 
 export const SINGLE_NODE: PlannedMeasurement = {
   name: "single-node",
-  minutes: 28,
+  minutes: 45,
   command: ["single-node", "--minutes", "29"],
   sections: [
     { name: "single-node", page: DETAILS, text: singleNodeText },

@@ -108,6 +108,10 @@ async function main(): Promise<void> {
     useSameCongestionControl(options.log);
   }
   const names = parsed.names.includes("all") ? goalScenarios() : parsed.names;
+  const alone = SPECIAL_SCENARIOS.find(({ name }) => names.includes(name));
+  if (options.otherEntry !== undefined && alone !== undefined) {
+    throw new Error(`${alone.name} cannot run beside another checkout: leave out --vs, and run it in each checkout`);
+  }
   const outcomes: Outcome[] = [];
   const failures: string[] = [];
   for (const name of names) {
