@@ -81,6 +81,8 @@ interface Followed extends WatchedReplica {
 const EPOCH_SINCE = 15;
 /** After this time the other partitions continue, and the slow one rejoins when its fsync completes. */
 const SYNC_WAIT_MS_MAX = 50;
+/** How long a fetch without such a partition may be parked, if `#nudge` may not be able to end it. */
+const PARTIAL_WAIT_MS_MAX = 20;
 /**
  * Doubled after each failure, up to replica.fetch.backoff.ms. Usually the leader has just learned of its election a
  * moment later than this node, and producers wait meanwhile.
@@ -128,6 +130,7 @@ export class ReplicaFetcher {
   /** None of these is due before `#retryAtMs`. */
   readonly #postponed = new Set<Followed>();
   #retryAtMs = Infinity;
+  #busyCount = 0;
   #sweepAtMs = -Infinity;
   #unswept: Iterator<Followed> = this.#followed.values();
   readonly #connection: FetchConnection;
@@ -328,11 +331,13 @@ export class ReplicaFetcher {
     const { asked, forgotten, sessionEpoch, sessionId } = this.#session.next();
     const { settings } = this.#options;
     const { replicaId, replicaState } = this.#identity(client);
+    // Only a Millrace leader offers streams.
+    const rejoinMs = this.#busyCount > 0 && !this.#isStreamOffered ? PARTIAL_WAIT_MS_MAX : Infinity;
     this.#wake = this.#nudge;
     const response = await client.call(FETCH, {
       replicaId,
       replicaState,
-      maxWaitMs: Math.min(settings.waitMsMax, Math.ceil(dueMs)),
+      maxWaitMs: Math.min(settings.waitMsMax, Math.ceil(dueMs), rejoinMs),
       minBytes: settings.minBytes,
       maxBytes: settings.responseBytesMax,
       sessionId,
@@ -561,6 +566,7 @@ export class ReplicaFetcher {
 
   async #whileBusy(followed: Followed, work: Promise<void>): Promise<void> {
     followed.busySinceMs = this.#options.clock.monotonicMs();
+    this.#busyCount++;
     try {
       await work;
       this.#took(followed);
@@ -568,6 +574,7 @@ export class ReplicaFetcher {
       this.#failed(followed, error);
     } finally {
       followed.busySinceMs = null;
+      this.#busyCount--;
       if (this.#has(followed)) this.#changed.add(followed);
       this.#wake?.();
     }

@@ -66,3 +66,31 @@ test("a broker that comes back is in sync at once, in all partitions, also where
     harness.until(() => areInSync(2), SOON_MS);
   }
 });
+
+test("a slow fsync costs no parked fetch with a leader that, like Apache Kafka, ignores an empty fetch", () => {
+  const STALL_MS = 150;
+  const harness = new ClusterHarness(45, 2, { "flush.mode": "commit", "replica.stream.enable": "false" });
+  const { time } = harness.world;
+  // The idle partition keeps a fetch parked while the other one is left out.
+  harness.createTopic("t", [
+    [1, 2],
+    [1, 2],
+  ]);
+  for (const index of [0, 1]) expect(harness.produce("t", "first", index).errorCode).toBe(0);
+  const { call } = Client.prototype;
+  let ignored = 0;
+  using _calls = spyOn(Client.prototype, "call").mockImplementation(function (this: Client, ...given) {
+    const [{ request }, body] = given;
+    if (request.apiKey !== fetchRequest.apiKey || "sessionId" in (body as object)) return call.apply(this, given);
+    ignored++;
+    return new Promise(() => {});
+  } as typeof call);
+  for (let round = 0; round < 5; round++) {
+    const beganMs = time.nowMs;
+    harness.node(2).stallDisk(STALL_MS);
+    expect(harness.produce("t", "x").errorCode).toBe(0);
+    expect(time.nowMs - beganMs).toBeGreaterThanOrEqual(STALL_MS);
+    expect(time.nowMs - beganMs).toBeLessThan(STALL_MS + SOON_MS);
+  }
+  expect(ignored).toBeGreaterThan(0);
+});
