@@ -50,6 +50,7 @@ public class TestingZooKeeperServer implements Closeable {
   public synchronized void start() throws Exception {
     if (process != null) return;
     Path dir = Files.createDirectories(spec.getDataDirectory().toPath());
+    boolean isNew = !Files.exists(dir.resolve("zoo.cfg"));
     List<String> lines = new ArrayList<>(List.of("dataDir=" + dir, "clientPort=" + port));
     if (spec.getTickTime() > 0) lines.add("tickTime=" + spec.getTickTime());
     if (specs.size() > 1) {
@@ -63,12 +64,31 @@ public class TestingZooKeeperServer implements Closeable {
     command.add(Files.write(dir.resolve("zoo.cfg"), lines).toString());
     process = new ProcessBuilder(command).redirectError(ProcessBuilder.Redirect.INHERIT).start();
     RUNNING.add(process);
-    for (long begun = System.nanoTime(); !isListening(); Thread.sleep(10)) {
+    for (long begun = System.nanoTime(); !isListening(port); Thread.sleep(10)) {
       if (!process.isAlive() || System.nanoTime() - begun > START_NS_MAX) throw new IOException("the server did not start");
+    }
+    if (isNew && specs.size() > 1 && specs.stream().allMatch(each -> isListening(each.getPort()))) awaitVoters();
+  }
+
+  /** Tests kill a server right after the start. Unlike Apache's, a new server votes only once it has copied the tree. */
+  private void awaitVoters() throws Exception {
+    for (long begun = System.nanoTime(); !specs.stream().allMatch(each -> isVoter(each.getPort())); Thread.sleep(10)) {
+      if (System.nanoTime() - begun > START_NS_MAX) throw new IOException("not all servers have become voters");
     }
   }
 
-  private boolean isListening() {
+  private static boolean isVoter(int port) {
+    try (Socket socket = new Socket("127.0.0.1", port)) {
+      socket.setSoTimeout(5_000);
+      socket.getOutputStream().write("srvr".getBytes());
+      String status = new String(socket.getInputStream().readAllBytes());
+      return status.contains("Mode: leader") || status.contains("Mode: follower");
+    } catch (IOException failed) {
+      return false;
+    }
+  }
+
+  private static boolean isListening(int port) {
     try (Socket socket = new Socket("127.0.0.1", port)) {
       return true;
     } catch (IOException refused) {
