@@ -50,7 +50,7 @@ public class TestingZooKeeperServer implements Closeable {
   public synchronized void start() throws Exception {
     if (process != null) return;
     Path dir = Files.createDirectories(spec.getDataDirectory().toPath());
-    boolean isNew = !Files.exists(dir.resolve("zoo.cfg"));
+    boolean isNew = !hasStarted(spec);
     List<String> lines = new ArrayList<>(List.of("dataDir=" + dir, "clientPort=" + port));
     if (spec.getTickTime() > 0) lines.add("tickTime=" + spec.getTickTime());
     if (specs.size() > 1) {
@@ -64,10 +64,14 @@ public class TestingZooKeeperServer implements Closeable {
     command.add(Files.write(dir.resolve("zoo.cfg"), lines).toString());
     process = new ProcessBuilder(command).redirectError(ProcessBuilder.Redirect.INHERIT).start();
     RUNNING.add(process);
-    for (long begun = System.nanoTime(); !isListening(port); Thread.sleep(10)) {
+    for (long begun = System.nanoTime(); !isListening(); Thread.sleep(10)) {
       if (!process.isAlive() || System.nanoTime() - begun > START_NS_MAX) throw new IOException("the server did not start");
     }
-    if (isNew && specs.size() > 1 && specs.stream().allMatch(each -> isListening(each.getPort()))) awaitVoters();
+    if (isNew && specs.size() > 1 && specs.stream().allMatch(TestingZooKeeperServer::hasStarted)) awaitVoters();
+  }
+
+  private static boolean hasStarted(InstanceSpec spec) {
+    return Files.exists(spec.getDataDirectory().toPath().resolve("zoo.cfg"));
   }
 
   /** Tests kill a server right after the start. Unlike Apache's, a new server votes only once it has copied the tree. */
@@ -88,7 +92,7 @@ public class TestingZooKeeperServer implements Closeable {
     }
   }
 
-  private static boolean isListening(int port) {
+  private boolean isListening() {
     try (Socket socket = new Socket("127.0.0.1", port)) {
       return true;
     } catch (IOException refused) {
