@@ -19,7 +19,8 @@ install_packages() {
     # The guest's kernel is not installed: the check unpacks the newest 6.12 in apt's lists into its cache.
     is_selected "$guest_step" && needs_lists=true
     # The image is built with podman, and the chart runs in a Kubernetes on containerd.
-    command -v podman >/dev/null || missing+=(podman netavark aardvark-dns)
+    command -v podman >/dev/null || missing+=(podman)
+    [ -e /usr/lib/podman/netavark ] || missing+=(netavark aardvark-dns)
     command -v runc >/dev/null || missing+=(runc)
     command -v debootstrap >/dev/null || missing+=(debootstrap)
     command -v containerd >/dev/null || missing+=(containerd)
